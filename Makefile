@@ -1,5 +1,5 @@
 # Two commands do all the set-up: `make rehearse` and `make test`.
-.PHONY: promtool bench-cluster api mutants explore myhostname encryption moto etcd postgresql consul conda kustomize helm install dist fuzz rehearse check nextest test test-more test-root test-full test-tools e2e-tools draw draw-short draw-e2e lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
+.PHONY: promtool bench-cluster mutants explore myhostname encryption moto etcd postgresql consul conda kustomize helm install dist fuzz rehearse check nextest test test-more test-root test-full test-tools e2e-tools draw draw-short draw-e2e lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
 
 BAO := .cache/bao/2.6.2/bao
 # Serves from `pebbledb`, which 2.6 does not have, and not from `file`.
@@ -10,6 +10,7 @@ POSTGRESQL := .cache/postgresql/17/bin/postgres
 CONSUL := .cache/consul/1.7.3/bin/consul
 ETCD := .cache/etcd/3.4.16/bin/etcdctl
 MOTO := .cache/moto/5.2.7/moto
+S3CMD := .cache/s3cmd/2.4.0/bin/s3cmd
 ENCRYPTION := .cache/encryption/bin/age
 CRYPTOGRAPHY := .cache/cryptography/48.0.0/cryptography
 RATTLER := .cache/tools/rattler
@@ -17,7 +18,6 @@ DENY_VERSION := 0.19.0
 DENY := .cache/tools/cargo-deny-$(DENY_VERSION)/bin/cargo-deny
 SCRIPT_LINTERS := .cache/tools/script-linters/bin
 NEXTEST := .cache/tools/cargo-nextest-0.9.132/bin/cargo-nextest
-SEMVER_CHECKS := .cache/tools/cargo-semver-checks-0.51.0/bin/cargo-semver-checks
 MUTANTS := .cache/tools/cargo-mutants-27.1.0/bin/cargo-mutants
 # Programs of tests/ but for the long ones and those that need a cluster.
 TESTS := $(patsubst tests/%.rs,%,$(wildcard tests/*.rs)) $(patsubst tests/%/main.rs,%,$(wildcard tests/*/main.rs))
@@ -202,10 +202,6 @@ lint: deny $(SCRIPT_LINTERS)/actionlint
 deny: $(DENY)
 	$(DENY) check bans licenses sources
 
-## Fails if the library breaks a caller of a release since 7e6908ac, or of the commit FROM. TO names a commit instead of the checkout.
-api: $(SEMVER_CHECKS)
-	for from in $(or $(FROM),7e6908ac a1a95bef); do .ci/api $(SEMVER_CHECKS) $$from $(TO) || exit; done
-
 ## Changes the code that decides whether data or keys are lost, one expression at a time, and lists the changes that no
 ## test notices. IN chooses among the groups, and ARGS is for cargo-mutants: `make mutants IN=keys ARGS=--shard=0/4`.
 mutants: $(MUTANTS) encryption
@@ -213,8 +209,8 @@ mutants: $(MUTANTS) encryption
 	  $(TEST_PATH) $(call CRASH_POINTS,64) .ci/mutants $(MUTANTS) $$group $(ARGS) || failed=1; \
 	done; exit $$failed
 
-# No distribution has these two. Optimising them takes longer than it saves.
-$(SEMVER_CHECKS) $(MUTANTS):
+# No distribution has it. Optimising it takes longer than it saves.
+$(MUTANTS):
 	CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 \
 	  cargo install --quiet --locked --root $(@D:/bin=) $(@F) --version $(@D:.cache/tools/$(@F)-%/bin=%)
 
@@ -292,8 +288,10 @@ etcd: $(ETCD)
 .cache/etcd/%/bin/etcdctl:
 	$(MAKE) --no-print-directory conda INTO=.cache/etcd/$* PACKAGES=etcd==$*
 
-## Stands in for AWS KMS on the loopback.
-moto: $(MOTO)
+## Stands in for AWS KMS and S3 on the loopback. The chart's snapshot agent reaches S3 by s3cmd.
+moto: $(MOTO) $(S3CMD)
+.cache/s3cmd/%/bin/s3cmd:
+	python3 -m pip install --quiet --only-binary :all: --target .cache/s3cmd/$* s3cmd==$*
 .cache/moto/%/moto:
 	python3 -m pip install --quiet --only-binary :all: --target .cache/moto/$* moto==$* flask flask-cors
 

@@ -85,7 +85,10 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-command -d 
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads, to compare it with the release' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l standby-reads -d 'Let standbys answer reads, which relieves the leader'
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l consistent-reads -d 'Let clients read their own writes, which is the default'
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l lose-audit -d 'Move or restore the data although the release declares no audit device, and the source has some'
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l skip-entries -d 'For a cluster on Raft: pass without the keys that decrypt its entries, and start no scratch server for its seal'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l json -d 'Print one JSON object per line instead of text'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -s q -l quiet -d 'Print only failures and the summary'
@@ -150,6 +153,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-file
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l lose-writes-of -d 'If a data directory and its copy by `bao operator migrate` differ' -r -f -a "file\t''
+pebbledb\t''
+raft\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l source -d 'Move this release, which is on PostgreSQL, to the empty release that --release names' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l cluster-dir -d 'Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
@@ -157,8 +163,11 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l from-snap
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l cluster-id -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l sops-file -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l standby-reads -d 'Let standbys answer reads, which relieves the leader'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l consistent-reads -d 'Let clients read their own writes, which is the default'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l lose-audit -d 'Move or restore the data although the release declares no audit device, and the source has some'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l dry-run -d 'Print each call and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l no-rollback -d 'Without a terminal, stop after a failure in the outage and leave clients waiting, instead of rolling back'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l json -d 'Print one JSON object per line instead of text'
@@ -200,8 +209,11 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l keys-fd 
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l take-services -d 'Let the Services of the Vault lead to OpenBao afterwards, so that clients keep their address'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l standby-reads -d 'Let standbys answer reads, which relieves the leader'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l consistent-reads -d 'Let clients read their own writes, which is the default'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l lose-audit -d 'Move or restore the data although the release declares no audit device, and the source has some'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l dry-run -d 'Print each call and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l no-rollback -d 'Without a terminal, stop after a failure in the outage and leave clients waiting, instead of rolling back'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l json -d 'Print one JSON object per line instead of text'
@@ -239,8 +251,11 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l keys-command -d '
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l standby-reads -d 'Let standbys answer reads, which relieves the leader'
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l consistent-reads -d 'Let clients read their own writes, which is the default'
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l lose-audit -d 'Move or restore the data although the release declares no audit device, and the source has some'
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l dry-run -d 'Print each call and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l no-rollback -d 'Without a terminal, stop after a failure in the outage and leave clients waiting, instead of rolling back'
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l json -d 'Print one JSON object per line instead of text'
@@ -284,9 +299,13 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-fd -d 'Fi
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l overwrite -d 'Replace the data of a cluster on Raft'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l lose-entries -d 'Restore the snapshot without its damaged entries'
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l lose-writes -d 'Restore the snapshot although an earlier run has a copy with newer writes'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l standby-reads -d 'Let standbys answer reads, which relieves the leader'
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l consistent-reads -d 'Let clients read their own writes, which is the default'
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l lose-audit -d 'Move or restore the data although the release declares no audit device, and the source has some'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l dry-run -d 'Print each call and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l no-rollback -d 'Without a terminal, stop after a failure in the outage and leave clients waiting, instead of rolling back'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l json -d 'Print one JSON object per line instead of text'
@@ -325,8 +344,11 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l keys-fd -d 'Fil
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l lose-data -d 'Accept the loss of the source\'s data'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l standby-reads -d 'Let standbys answer reads, which relieves the leader'
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l consistent-reads -d 'Let clients read their own writes, which is the default'
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l lose-audit -d 'Move or restore the data although the release declares no audit device, and the source has some'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l dry-run -d 'Print each call and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l no-rollback -d 'Without a terminal, stop after a failure in the outage and leave clients waiting, instead of rolling back'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l json -d 'Print one JSON object per line instead of text'
@@ -421,6 +443,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l from-snapshot -
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l sops-file -d 'Write the new keys to this file, encrypted by `sops`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l accept-changed-runbook -d 'Continue with the runbook as it was edited after the run started'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l accept-single-backup -d 'Continue with the run\'s own backup alone, although that of Velero or a VolumeSnapshot failed'
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l no-rollback -d 'Without a terminal, stop after a failure in the outage and leave clients waiting, instead of rolling back'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l from-cluster -d 'Take over a run that was started on another machine, with the journal copy in the Kubernetes cluster'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
@@ -591,7 +614,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l keys-command -
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l all -d 'Clean up each run that has ended, the oldest first'
-complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l no-snapshot -d 'Keep no snapshot of the cluster, and do not test today\'s keys'
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l no-snapshot -d 'Keep no snapshot of the cluster, and do not require today\'s keys'
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l dry-run -d 'List what would be removed, and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l from-cluster -d 'Take over a run that was started on another machine, with the journal copy in the Kubernetes cluster'
@@ -633,8 +656,11 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l confirm-outage -
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l cluster-dir -d 'Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l standby-reads -d 'Let standbys answer reads, which relieves the leader'
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l consistent-reads -d 'Let clients read their own writes, which is the default'
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l lose-audit -d 'Move or restore the data although the release declares no audit device, and the source has some'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l dry-run -d 'Print each call and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l no-rollback -d 'Without a terminal, stop after a failure in the outage and leave clients waiting, instead of rolling back'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l json -d 'Print one JSON object per line instead of text'
@@ -676,8 +702,11 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l confirm-o
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l cluster-dir -d 'Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l standby-reads -d 'Let standbys answer reads, which relieves the leader'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l consistent-reads -d 'Let clients read their own writes, which is the default'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l lose-audit -d 'Move or restore the data although the release declares no audit device, and the source has some'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l dry-run -d 'Print each call and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l no-rollback -d 'Without a terminal, stop after a failure in the outage and leave clients waiting, instead of rolling back'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l json -d 'Print one JSON object per line instead of text'
@@ -720,8 +749,11 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l confirm-ou
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l cluster-dir -d 'Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l standby-reads -d 'Let standbys answer reads, which relieves the leader'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l consistent-reads -d 'Let clients read their own writes, which is the default'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l lose-audit -d 'Move or restore the data although the release declares no audit device, and the source has some'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l dry-run -d 'Print each call and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l no-rollback -d 'Without a terminal, stop after a failure in the outage and leave clients waiting, instead of rolling back'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l json -d 'Print one JSON object per line instead of text'
@@ -762,8 +794,11 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l confirm-outage
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l cluster-dir -d 'Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l standby-reads -d 'Let standbys answer reads, which relieves the leader'
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l consistent-reads -d 'Let clients read their own writes, which is the default'
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l lose-audit -d 'Move or restore the data although the release declares no audit device, and the source has some'
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l dry-run -d 'Print each call and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l no-rollback -d 'Without a terminal, stop after a failure in the outage and leave clients waiting, instead of rolling back'
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l json -d 'Print one JSON object per line instead of text'
@@ -807,8 +842,11 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l lose-writes -d 
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l lose-entries -d 'Continue from the best store without its damaged entries'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l only-unseal -d 'Unseal this machine\'s server, and start no run'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l standby-reads -d 'Let standbys answer reads, which relieves the leader'
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l consistent-reads -d 'Let clients read their own writes, which is the default'
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l lose-audit -d 'Move or restore the data although the release declares no audit device, and the source has some'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l dry-run -d 'Print each call and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l no-rollback -d 'Without a terminal, stop after a failure in the outage and leave clients waiting, instead of rolling back'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l json -d 'Print one JSON object per line instead of text'
@@ -837,15 +875,18 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l max-outage -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l large -d 'Add a value that exceeds Raft\'s default limit of 1 MiB'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l namespaces -d 'Add child namespaces. They need --runbook migrate-raft-direct or migrate-raft-fast'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l consistent-reads -d 'Let clients read their own writes, as on a single server (recommended)'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l standby-reads -d 'Let standbys answer reads, which relieves the leader'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l consistent-reads -d 'Let clients read their own writes, which is the default'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l lose-audit -d 'Move or restore the data although the release declares no audit device, and the source has some'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keep -d 'Keep the servers running at the end'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l discard -d 'Remove the earlier rehearsal in the directory first, even if it is not finished'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l source-only -d 'Only create the source, for `baoctl migrate-raft --platform local`'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l no-rollback -d 'Without a terminal, stop after a failure in the outage and leave clients waiting, instead of rolling back'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l json -d 'Print one JSON object per line instead of text'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l keep -d 'Number of snapshots to keep' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l keep -d 'Number of newest snapshots to keep' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l schedule -d 'Set up a schedule: hourly, daily, or an expression of cron (Kubernetes) or systemd (host)' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l s3 -d 'Let the chart\'s snapshot agent upload them, for example to `s3://bucket/openbao`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l s3-host -d 'Host of that store, for example s3.eu-west-1.amazonaws.com' -r
@@ -904,6 +945,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l seal-key-file -d 'File or pipe with the key of a `static` seal' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l json -d 'Print one JSON object'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -l old-files -d 'Read the data directory of file storage, even if a migration has left it or a Raft store lies beside it'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from diff" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l mount -d 'The mount that PATH is relative to' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l namespace -l ns -d 'The OpenBao namespace that paths are relative to' -r
@@ -915,6 +957,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_
 json\t''
 yaml\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l old-files -d 'Read the data directory of file storage, even if a migration has left it or a Raft store lies beside it'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l versions -d 'Show the versions of the secret PATH, as `bao kv metadata get` does'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -l json -d 'The same as --format json'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -930,6 +973,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_
 json\t''
 yaml\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l old-files -d 'Read the data directory of file storage, even if a migration has left it or a Raft store lies beside it'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l deleted -d 'Show the data of a deleted version too'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l json -d 'The same as --format json'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -s h -l help -d 'Print help (see more with \'--help\')'

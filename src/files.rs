@@ -1,6 +1,7 @@
 //! Private files that appear whole or not at all, and errors that name the file.
 
 mod hasher;
+mod keys;
 mod ownership;
 mod scratch;
 mod snapshots;
@@ -14,6 +15,10 @@ use std::path::{Path, PathBuf};
 use tempfile::{NamedTempFile, TempPath};
 
 pub(crate) use hasher::StreamHasher;
+pub(crate) use keys::{
+    create_run_directory, explain_tracked, find_tracking_checkout, ignore_directory, write_checked,
+    write_keys,
+};
 pub(crate) use ownership::{copy_access, prepare_content};
 pub use ownership::{copy_owner, replace_content};
 pub(crate) use scratch::{create_scratch, create_scratch_in, remove_scratch};

@@ -262,6 +262,7 @@ fn yes_and_confirm_outage_answer_only_their_own_questions() {
         let flags = FlagAnswers {
             yes,
             confirm_outage: confirm.map(str::to_owned),
+            no_rollback: false,
         };
         let found = flags.answer(&question(confirmation));
         let (given, how) = found.unwrap_or((Answer::Unanswered, String::new()));

@@ -555,6 +555,26 @@ fn pull_request_is_opened_only_from_a_current_checkout() {
 }
 
 #[test]
+fn commit_with_a_hazard_fails_the_command_and_its_request_is_a_draft() {
+    let repository = Repository::new();
+    let _origin = repository.add_origin();
+    let rules =
+        "    server:\n      networkPolicy: {enabled: true, ingress: [{ports: [{port: 8200}]}]}\n";
+    let release = "bases/infrastructure/openbao/helm-release.yaml";
+    repository.change(release, "    server:\n", rules);
+    let land = ["--network-only", "--cluster-dir=clusters/prod"];
+    repository.expect(&land, 5, &["committed to branch", "Do not merge yet"]);
+    // The real one needs GitHub.
+    let programs = tempfile::tempdir().unwrap();
+    std::os::unix::fs::symlink("/bin/echo", programs.path().join("gh")).unwrap();
+    let path = std::env::var("PATH").unwrap();
+    let path = format!("{}:{path}", programs.path().display());
+    let output =
+        repository.land_with_path(&[&land[..], &["--pull-request"]].concat(), path.as_ref());
+    Repository::expect_output(&output, 5, &["opened pr create --draft --head baoctl/"]);
+}
+
+#[test]
 fn request_goes_to_the_host_of_origin_and_the_followed_branch() {
     let repository = Repository::new();
     let origin = repository.add_origin();

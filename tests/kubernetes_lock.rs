@@ -225,9 +225,15 @@ async fn journal_copy_of_several_secrets_is_read_back_unchanged() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn released_journal_copy_is_taken_over_and_continued() {
+    continue_copy("7e6908ac/kubernetes.midway", "had not ended").await;
+    continue_copy("62831938/kubernetes.midway", "had not ended").await;
+    continue_copy("62831938/kubernetes.finished", "**Done.**").await;
+}
+
+async fn continue_copy(run: &str, outcome: &str) {
     let (cluster, name) = cluster().await;
     let recorded = tempfile::tempdir().unwrap();
-    let files = fixtures::read("7e6908ac/kubernetes.midway");
+    let files = fixtures::read(run);
     let mut files = tar::Archive::new(files.as_slice());
     files.unpack(recorded.path()).unwrap();
     let read = |file: &str| std::fs::read(recorded.path().join(file)).unwrap();
@@ -259,7 +265,7 @@ async fn released_journal_copy_is_taken_over_and_continued() {
     let path = recorded.path().join("copy.jsonl");
     std::fs::write(&path, &copied.bytes).unwrap();
     let report = baoctl::report::format_report(&path).unwrap();
-    assert!(report.contains("had not ended"), "{report}");
+    assert!(report.contains(outcome), "{report}");
 
     let lock = take_over(&cluster, "next").await;
     let copy = open_copy(&cluster, &lock, copied.run.parse().unwrap(), Earlier::Keep);

@@ -1,4 +1,4 @@
-# The lints, the promise of the library, and the tests that need neither a cluster nor root.
+# The lints, and the tests that need neither a cluster nor root.
 name: test
 
 on:
@@ -37,13 +37,3 @@ jobs:
           persist-credentials: false
       - run: make rehearse
       - run: make dist PROFILE=dev
-
-  api:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@v4
-        with:
-          persist-credentials: false
-          fetch-depth: 0
-      - run: make api

@@ -2,10 +2,12 @@
 //!
 //! Exactly what is listed, and nothing of a running server.
 
+mod last_copies;
 mod last_snapshot;
 mod lost_volume;
 mod source_data;
 
+pub(crate) use self::last_copies::{KeepLastCopies, RunFate};
 pub(crate) use self::last_snapshot::KeepSnapshot;
 pub(crate) use self::lost_volume::RemoveEarlierCopies;
 pub use self::source_data::RemoveSourceData;
@@ -13,7 +15,6 @@ pub use self::source_data::RemoveSourceData;
 use std::path::{Path, PathBuf};
 
 use indicatif::HumanBytes;
-use uuid::Uuid;
 
 use super::prelude::*;
 use super::support::entry_paths::SOURCE_PATHS;
@@ -25,6 +26,7 @@ use super::support::run_files::{
     WRITTEN_STORE,
 };
 use super::support::voters::observe_voters;
+use crate::context::last_copy::find_run_in;
 use crate::files::remove_file;
 use crate::model::counted;
 use crate::platform::RaftFiles;
@@ -163,14 +165,11 @@ async fn list_moved_files(ctx: &Context) -> Result<(Vec<MovedFiles>, Vec<MovedFi
         all.extend(directories.into_iter().map(|it| (member.clone(), it)));
     }
     // The id of a run contains its start time.
-    let is_ended = |directory: &str| run_of(directory).is_some_and(|run| run <= ctx.run);
-    Ok(all.into_iter().partition(|(_, it)| is_ended(it)))
-}
-
-/// Returns the run whose id is in the name of a directory.
-fn run_of(directory: &str) -> Option<Uuid> {
-    const LENGTH: usize = uuid::fmt::Hyphenated::LENGTH;
-    (0..directory.len()).find_map(|from| directory.get(from..from + LENGTH)?.parse().ok())
+    let is_ended = |directory: &str| find_run_in(directory).is_some_and(|run| run <= ctx.run);
+    let is_kept = |it: &MovedFiles| last_copies::name_kept_store(ctx, it).exists();
+    Ok(all
+        .into_iter()
+        .partition(|it| is_ended(&it.1) && !is_kept(it)))
 }
 
 #[async_trait]
@@ -188,10 +187,14 @@ impl Action for RemoveMovedRaftFiles {
             let from = if is_own { "" } else { ", of an earlier run" };
             calls.extend(calls!["{member}: remove the directory {directory}{from}"]);
         }
-        for (member, directory) in kept {
-            calls.extend(calls![
-                "{member}: keep {directory}, which is from a later run or from none"
-            ]);
+        for moved in kept {
+            let why = if last_copies::name_kept_store(ctx, &moved).exists() {
+                "has writes of its own"
+            } else {
+                "is from a later run or from none"
+            };
+            let (member, directory) = moved;
+            calls.extend(calls!["{member}: keep {directory}, which {why}"]);
         }
         Ok(calls)
     }

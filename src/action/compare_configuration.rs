@@ -39,7 +39,11 @@ impl Action for CompareConfiguration {
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        let expected: Configuration = ctx.fact()?;
+        let mut expected: Configuration = ctx.fact()?;
+        let is_declared = ctx.find::<Source>().is_some_and(|it| it.without_audit);
+        if is_declared {
+            expected.audit = ctx.platform.release().await?.audit;
+        }
         let old = Keys::of_source(ctx).await?;
         start_cluster(ctx, &old, &armed).await?;
         let (mut members, mut differences, mut new) = (Vec::new(), Vec::new(), BTreeSet::new());
@@ -60,13 +64,15 @@ impl Action for CompareConfiguration {
             "the cluster differs from the source: {}",
             differences.join("; ")
         );
+        let audit = match counted(expected.audit.len(), "audit device") {
+            count if is_declared => format!(" as on the source, {count} as the release declares"),
+            count => format!(", {count} as on the source"),
+        };
         let mut summary = format!(
-            "{}, {}, {}, {} as on the source; the old \
-             token is valid",
+            "{}, {}, {}{audit}; the old token is valid",
             counted(expected.mounts.len(), "mount"),
             counted(expected.auth.len(), "auth method"),
-            counted(expected.policies.len(), "policy"),
-            counted(expected.audit.len(), "audit device")
+            counted(expected.policies.len(), "policy")
         );
         if has_children {
             let children = counted(expected.namespaces.len(), "child namespace");

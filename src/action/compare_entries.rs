@@ -15,7 +15,9 @@ use super::support::parity::replication::{StoreDigests, check_replication};
 use super::support::parity::{
     classify_entries, count_changes, parity_counts, source_configuration,
 };
-use super::support::restart::{restart_for_reads, restart_member, restart_twice_unsealed};
+use super::support::restart::{
+    cure_services, restart_for_reads, restart_member, restart_twice_unsealed,
+};
 use super::support::sealed_copy::ensure_sealed_copy;
 use super::support::source::is_data_as_copied;
 use super::support::voters::advance_index;
@@ -128,6 +130,7 @@ impl Action for CompareEntries {
             by_voter.insert(member, counts);
         }
         restart_for_reads(ctx, &old, &armed).await?;
+        Box::pin(cure_services(ctx, &old, &armed)).await?;
         let compared = evidence(&EntryComparison { by_voter, entries });
         Ok(compared.with(&LaterChanges { by_mount, by_index }).into())
     }

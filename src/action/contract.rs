@@ -104,6 +104,18 @@ pub(crate) trait Action: Send + Sync {
         Vec::new()
     }
 
+    /// Returns why its result is too old for the outage. A resumed run then undoes and repeats it.
+    fn explain_outdated(&self, _: &Context) -> Option<String> {
+        None
+    }
+
+    /// Returns why its effect must not stay when the run stops before the outage.
+    ///
+    /// The run then undoes it, and a resumed run repeats it.
+    fn explain_harm_of_stop(&self) -> Option<&'static str> {
+        None
+    }
+
     /// Refuses a rollback that cannot undo it. Returns why the undo loses writes of clients, if it does.
     async fn check_undo(&self, _: &Context) -> Result<Option<String>> {
         Ok(None)

@@ -1,10 +1,14 @@
 //! Deletes the Secrets of the run: the keys from `init` and the stashed old key.
 
+use std::path::PathBuf;
+
 use super::prelude::*;
 use super::support::auto_unseal::skip_without_shares;
 use super::support::keys::{
     has_foreign_stash, has_new_key, has_rotated_key, observe_returned_key, unseal_key_of,
 };
+use crate::context::last_copy::list_lasting_files;
+use crate::files::write_keys;
 use crate::journal::CLEANUP;
 
 /// See [`super::ActionSpec::DeleteTemporaryKeys`].
@@ -28,10 +32,12 @@ impl Action for DeleteTemporaryKeys {
         } else if keeps_stash(ctx).await? {
             calls!["delete the Secret with the temporary keys"]
         } else if ctx.other_cluster().is_some() {
+            let file = name_kept_keys(ctx, SecretName::Stash);
+            let file = file.display();
             calls![
                 "delete the Secret with the temporary keys",
-                "delete the stashed copy of the unseal Secret, which may have the only key of the \
-                 cluster that was stopped",
+                "delete the stashed copy of the unseal Secret; if it has the key of the cluster that \
+                 was saved, write that to {file} first",
             ]
         } else if ctx.has_stored_keys() {
             calls![
@@ -80,6 +86,7 @@ impl Action for DeleteTemporaryKeys {
         let is_kept = keeps_stash(ctx).await?;
         for name in [SecretName::Stash, SecretName::Temporary] {
             if name != SecretName::Stash || !is_kept {
+                keep_last_keys(ctx, name).await?;
                 ctx.platform.remove_secret(name, &armed).await?;
             }
         }
@@ -109,6 +116,59 @@ impl Action for DeleteRetiredKeys {
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         DeleteTemporaryKeys.apply(ctx, armed).await
     }
+}
+
+/// Returns the file for the keys of a Secret, beside the data that only they open.
+fn name_kept_keys(ctx: &Context, secret: SecretName) -> PathBuf {
+    let name = match secret {
+        SecretName::Stash if ctx.other_cluster().is_some() => "other-cluster",
+        SecretName::Stash => "kept-old",
+        _ => "kept-new",
+    };
+    ctx.file(&format!("{name}-{}-keys.json", ctx.run))
+}
+
+/// Returns true if data of this run stays that the keys in one of its Secrets may be the only ones for.
+fn has_data_for(ctx: &Context, secret: SecretName) -> bool {
+    let (run, files) = (
+        ctx.run.to_string(),
+        list_lasting_files(ctx.platform.run_dir()),
+    );
+    let mut names = files.iter().filter_map(|it| it.file_name()?.to_str());
+    let has_kept = names.any(|it| it.starts_with("kept-") && it.contains(&run));
+    if secret == SecretName::Stash {
+        // Its file may be on another machine.
+        let has_other = ctx
+            .find::<StoppedCluster>()
+            .is_some_and(|it| it.snapshot.is_some());
+        return has_other || has_kept;
+    }
+    let has_export = ctx
+        .state
+        .lost_writes()
+        .is_some_and(|it| it.export.is_some());
+    ctx.state.is_rolling_back() && (has_kept || has_export && ctx.has_stored_keys())
+}
+
+/// Saves the shares of a Secret that goes, if data stays for them and the operator has them nowhere else.
+async fn keep_last_keys(ctx: &Context, secret: SecretName) -> Result<()> {
+    if ctx.step != CLEANUP || !has_data_for(ctx, secret) {
+        return Ok(());
+    }
+    let found = ctx.platform.secret(secret).await?;
+    let Some(keys) = found.as_ref().and_then(Keys::from_secret) else {
+        return Ok(());
+    };
+    if Keys::of_hook(ctx).await?.includes(&keys) || Keys::find_kept(ctx).includes(&keys) {
+        return Ok(());
+    }
+    let file = name_kept_keys(ctx, secret);
+    write_keys(&file, &keys.to_json())?;
+    let file = file.display();
+    let note =
+        format!("{file} has the only keys of data that stays: remove it together with that data");
+    ctx.note(Level::Warn, note);
+    Ok(())
 }
 
 /// Returns true if the stashed copy stays until the cleanup.

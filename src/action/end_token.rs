@@ -7,8 +7,7 @@ use zeroize::Zeroizing;
 
 use super::prelude::*;
 use super::support::cluster::await_active_member;
-use super::support::key_files::write_checked;
-use crate::files::{read_if_exists, remove_file};
+use crate::files::{read_if_exists, remove_file, write_keys};
 
 /// The last action of a restore or a repair that has made a token.
 pub(crate) struct EndToken;
@@ -29,7 +28,7 @@ async fn end_token(ctx: &Context, token: &SecretString, armed: &Armed) -> Result
             "{} exists by now, and baoctl replaces no file: move it away, then resume",
             out.display()
         );
-        return write_checked(out, text);
+        return Ok(write_keys(out, text)?);
     }
     let leader = ctx.node(&await_active_member(ctx).await?)?;
     match leader.revoke_self(token, armed).await {

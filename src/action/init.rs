@@ -5,6 +5,7 @@ use super::support::closed_services::{describe_opening, open_services};
 use super::support::cluster::{await_answer, clear_raft_files, describe_clear, start_members};
 use super::support::release::check_automation_is_suspended;
 use super::support::sealed_copy::ensure_sealed_copy;
+use super::support::served_store::check_store_has_not_served;
 
 /// See [`super::ActionSpec::Init`].
 pub struct Init;
@@ -140,6 +141,7 @@ impl Action for Init {
             && (is_clear_interrupted(ctx, &first).await?
                 || node.seal_status().await.map_or(true, |it| it.initialized));
         if must_clear {
+            check_store_has_not_served(ctx).await?;
             // Only `Redo` leads here, and the engine has asked for a confirmation.
             let label = format!("lost-init-{}-{}", ctx.run, armed.sequence());
             ctx.platform.restart_empty(&first, &label, &armed).await?;

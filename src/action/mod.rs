@@ -88,7 +88,7 @@ pub(crate) use support::majority::ask_all;
 pub(crate) use support::previous_release;
 pub use support::program::OUTPUT_DIRECTORY;
 pub use support::released::{copy_live_data, lost_writes};
-pub(crate) use support::{credentials, last_writes, mounts, rollback_trial};
+pub(crate) use support::{credentials, last_writes, mounts, rollback_trial, served_store};
 pub(crate) use support::{new_cluster, return_point::RETURN_POINT};
 pub(crate) use verify_keys::VerifyKeys;
 pub(crate) use write_repository::IN_REPOSITORY;

@@ -6,10 +6,11 @@
 //! source: `bao` also exits with 0 when a signal ends it halfway.
 
 use super::prelude::*;
-use super::support::parity::exact::{check_migrated_store, check_store_has_not_served};
+use super::support::parity::exact::check_migrated_store;
 use super::support::release::check_switch_holds;
 use super::support::run_files::SealedCopyFiles;
 use super::support::sealed_copy::ensure_sealed_copy;
+use super::support::served_store::check_store_has_not_served;
 use super::support::source::{check_source_is_unchanged, describe_new_store, discard_new_store};
 use crate::model::Unit;
 
@@ -65,13 +66,13 @@ impl Action for OperatorMigrate {
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let first = ctx.first()?;
         check_switch_holds(ctx).await?;
+        check_store_has_not_served(ctx).await?;
         check_source_is_unchanged(ctx).await?;
         let copied: SealedCopy = ctx.fact()?;
         // The comparison reads only its lists, so clients do not wait for the hash of its snapshot.
         if !SealedCopyFiles::of(ctx).are_complete(&copied) {
             ensure_sealed_copy(ctx).await?;
         }
-        check_store_has_not_served(ctx).await?;
         ctx.meter.total(Unit::Entries, copied.entries);
         let (run, meter) = (ctx.run.to_string(), ctx.meter.as_ref());
         ctx.platform

@@ -38,7 +38,7 @@ impl Action for Preflight {
                     .with(&source)
                     .with_optional(ctx.find::<ExternalStorage>())
                     .with_optional(ctx.find::<ConsulPrefix>())
-                    .with_optional(ctx.find::<PostgresTable>())
+                    .with_optional(ctx.find::<CountedRows>())
                     .with_optional(ctx.find::<LeftBehind>())
                     .with(&ctx.platform.release().await?)
                     .with_optional(ctx.find::<CheckedCluster>())

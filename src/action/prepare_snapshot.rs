@@ -8,6 +8,8 @@ use super::prelude::*;
 use super::support::run_files::SealedCopyFiles;
 use super::support::snapshot::prepare_snapshot;
 use super::support::trial::check_trial_age;
+use crate::context::last_copy::keep_newer_copies;
+use crate::storage::input::FoundSnapshot;
 
 /// See [`super::ActionSpec::PrepareSnapshot`].
 pub struct PrepareSnapshot;
@@ -33,8 +35,13 @@ impl Action for PrepareSnapshot {
     }
 
     async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {
-        check_trial_age(&ctx.fact()?)?;
-        Ok(evidence(&prepare_snapshot(ctx).await?).into())
+        check_trial_age(ctx)?;
+        let copied = prepare_snapshot(ctx).await?;
+        let path = ctx.given_snapshot()?.path.clone();
+        let meter = ctx.meter.clone();
+        let given = blocking(move || FoundSnapshot::open(&path, meter.as_ref())).await?;
+        let given_up = Box::pin(keep_newer_copies(ctx, &given.path)).await?;
+        Ok(evidence(&copied).with(&given_up).into())
     }
 }
 

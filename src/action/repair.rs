@@ -1,6 +1,7 @@
 //! The actions of `baoctl repair`. The diagnosis of the first decides what the others do.
 
 mod diagnosis;
+mod evidence;
 mod followers;
 mod given_up;
 mod leader;
@@ -8,6 +9,7 @@ mod overwrite;
 mod quorum;
 mod rejoin;
 mod replacement;
+mod sealed_entries;
 mod small_cures;
 mod stores;
 
@@ -173,7 +175,9 @@ impl Action for Repair {
                 ]
             }
             Self::Save => plan_repair(ctx).unwrap_or_default(),
-            Self::Rejoin => calls!["a member that was unsealed twice restarts, even if it leads"],
+            Self::Rejoin => calls![
+                "a member that was unsealed twice, or that a Service cannot find, restarts, even if it leads"
+            ],
             Self::Plan | Self::Recover => Vec::new(),
         }
     }

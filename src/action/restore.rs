@@ -19,6 +19,7 @@ use super::support::parity::exact::check_converted_snapshot;
 use super::support::release::check_automation_is_suspended;
 use super::support::run_files::{SealedCopyFiles, hash_run_file};
 use super::support::sealed_copy::ensure_sealed_copy;
+use super::support::served_store::check_store_has_not_served;
 use super::support::source::check_copy_is_newest;
 use crate::bao::SealStatus;
 
@@ -296,6 +297,7 @@ impl Action for Restore {
         if observe_cluster(ctx).await? != ClusterState::Temporary
             && let Observation::Redo(why) = self.observe(ctx).await?
         {
+            check_store_has_not_served(ctx).await?;
             reset_cluster(ctx, &armed).await?;
             let to = self.rewind_to.clone();
             return Ok(Outcome::Rewind { to, why });

@@ -9,6 +9,7 @@ use crate::check::internal::wanted_release;
 use crate::files;
 use crate::gitops::{self, Branch, Change};
 use crate::model::{CheckStatus, Invocation};
+use crate::platform::retention::OLDER_FILES;
 use crate::platform::schedule::LOGIN;
 use crate::platform::{Schedule, Scheduler};
 
@@ -125,7 +126,7 @@ async fn test_newest(ctx: &Context, armed: &Armed) -> Result<TriedSchedule> {
     let needed = file
         .metadata()
         .map_or(0, |it| it.len())
-        .saturating_mul(u64::from(schedule.keep) + 1);
+        .saturating_mul(u64::from(schedule.keep) + OLDER_FILES + 1);
     if let Some(room) = platform
         .measure_room(schedule)
         .await
@@ -145,6 +146,10 @@ async fn test_newest(ctx: &Context, armed: &Armed) -> Result<TriedSchedule> {
         status != CheckStatus::Fail,
         "the schedule runs, but its first snapshot does not open"
     );
+    if status == CheckStatus::Pass {
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
+        platform.mark_verified(schedule, &name, armed).await?;
+    }
     let next = if file.starts_with(ctx.file(FETCHED)) {
         "To copy the newest from the PVC, also without servers: `baoctl backup --fetch`".to_owned()
     } else {

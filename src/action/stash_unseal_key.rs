@@ -86,6 +86,10 @@ impl Action for StashUnsealKey {
         Ok(Evidence::new(STASHED).into())
     }
 
+    fn explain_harm_of_stop(&self) -> Option<&'static str> {
+        Some("the run stops before the outage, and the source needs its key for a restart")
+    }
+
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
         Ok(calls![if !ctx.uses_todays_keys() =>
             "write `{UNSEAL_KEY}` of the stashed copy into the unseal Secret, read it back and compare",

@@ -15,6 +15,7 @@ use super::support::cluster::{
 use super::support::release::{check_automation_is_suspended, start_dependents};
 use super::support::source_cluster::save_newest_store;
 use super::support::trial::check_trial_age;
+use crate::context::hash_as_files;
 use crate::context::sealed_source::{SALT, read_value};
 use crate::storage::SnapshotReader;
 use crate::storage::barrier::{Barrier, KEYRING, UNSEAL_KEYS};
@@ -64,14 +65,15 @@ async fn find_moved(ctx: &Context) -> Result<Vec<String>> {
     Ok(moved)
 }
 
-/// Refuses a cluster that has the source's data. Returns the number of its entries.
+/// Refuses a cluster that has the source's data, unless the data directory counts in place of that
+/// copy. Returns the number of its entries.
 ///
 /// Its unseal keys may have changed since. But no two clusters encrypt an entry to the same bytes, and
 /// the entry `salt` of the source is written only once.
 async fn check_snapshot(ctx: &Context, salt: Option<Vec<u8>>) -> Result<u64> {
     let (path, keys) = (snapshot_file(ctx), Keys::of_source(ctx).await?);
     let threshold = ctx.fact::<Source>()?.threshold as usize;
-    blocking(move || -> Result<u64> {
+    let read = blocking(move || -> Result<(bool, u64)> {
         let (mut unseal_keys, mut keyring, mut has_salt) = (Vec::new(), Vec::new(), false);
         let mut snapshot = SnapshotReader::open(&path)?;
         while let Some((key, value)) = snapshot.next_entry()? {
@@ -83,13 +85,19 @@ async fn check_snapshot(ctx: &Context, salt: Option<Vec<u8>>) -> Result<u64> {
             }
         }
         let opened = Barrier::open(&keys.decode_shares(), threshold, &unseal_keys, &keyring);
-        ensure!(
-            opened.is_err() && !has_salt,
-            "{HAS_DATA}. Nothing was moved: `baoctl rollback` starts it again"
-        );
-        Ok(snapshot.entries())
-    })
-    .await
+        Ok((opened.is_ok() || has_salt, snapshot.entries()))
+    });
+    let (has_data, entries) = read.await?;
+    let store = hash_as_files(&snapshot_file(ctx)).await?;
+    let may_replace = match ctx.compare_copy(&store).await? {
+        Some(copy) => ctx.choose_store(&copy, StorageKind::Raft) == Some(StorageKind::File),
+        None => !has_data,
+    };
+    ensure!(
+        may_replace,
+        "{HAS_DATA}. Nothing was moved: `baoctl rollback` starts it again"
+    );
+    Ok(entries)
 }
 
 /// Moves the Raft files back. Returns the members that have some.
@@ -199,7 +207,7 @@ impl Action for StopOtherCluster {
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         check_automation_is_suspended(ctx).await?;
-        check_trial_age(&ctx.fact()?)?;
+        check_trial_age(ctx)?;
         let (platform, members) = (&ctx.platform, list_members(ctx).await?);
         if ctx.other_cluster() == Some(OtherCluster::Serving) {
             if !ctx.state.is_in_outage() {
@@ -211,9 +219,8 @@ impl Action for StopOtherCluster {
                  an outage. Nothing was stopped: roll back and start a new run"
             );
         }
-        let salt = read_value(ctx, SALT).await?;
         if ctx.left_behind().is_some() {
-            let snapshot = store::stop_and_save(ctx, snapshot_file(ctx), salt, &armed).await?;
+            let snapshot = store::stop_and_save(ctx, snapshot_file(ctx), &armed).await?;
             return Ok(evidence(&StoppedCluster {
                 members,
                 is_saved: true,
@@ -221,6 +228,7 @@ impl Action for StopOtherCluster {
             })
             .into());
         }
+        let salt = read_value(ctx, SALT).await?;
         // Clients write until the last member is stopped.
         ctx.stop_members(&armed).await?;
         // An earlier process has moved files only after all of them were saved.

@@ -2,7 +2,7 @@
 
 use super::prelude::*;
 use super::support::target_trial::{TRIAL_CALLS, try_target, waits_for_open_ports};
-use super::support::trial::{TrialData, run_trial_restore, undo_trial};
+use super::support::trial::{TrialData, explain_outdated_trial, run_trial_restore, undo_trial};
 
 /// See [`super::ActionSpec::TrialRestore`].
 pub struct TrialRestore;
@@ -86,6 +86,10 @@ impl Action for TrialRestore {
             return Ok(evidence.into());
         }
         Ok(try_target(ctx, &[], evidence, &armed).await?.into())
+    }
+
+    fn explain_outdated(&self, ctx: &Context) -> Option<String> {
+        explain_outdated_trial(ctx)
     }
 
     fn describe_undo(&self, _: &Context) -> Result<Vec<String>> {

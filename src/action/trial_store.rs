@@ -4,8 +4,8 @@ use super::prelude::*;
 use super::support::data_keys::split_mount_tables;
 use super::support::run_files::STORE_SNAPSHOT;
 use super::support::trial::{
-    TrialData, check_cluster_id, convert_copy, raft_tls_of, remove_scratch, start_on_store,
-    undo_trial,
+    TrialData, check_cluster_id, convert_copy, explain_outdated_trial, raft_tls_of, remove_scratch,
+    start_on_store, undo_trial,
 };
 use crate::storage::EntryFilter;
 use crate::storage::barrier::offline::StoredCopy;
@@ -68,6 +68,10 @@ impl Action for TrialStore {
                 ctx.replicas
             ),
         }
+    }
+
+    fn explain_outdated(&self, ctx: &Context) -> Option<String> {
+        explain_outdated_trial(ctx)
     }
 
     fn describe_undo(&self, _: &Context) -> Result<Vec<String>> {

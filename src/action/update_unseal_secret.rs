@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use super::prelude::*;
-use super::support::key_files::write_checked;
 use super::support::rotation::find_new_shares;
+use crate::files::{find_tracking_checkout, write_keys};
 use crate::model::counted;
 
 /// See [`super::ActionSpec::UpdateUnsealSecret`].
@@ -18,11 +18,10 @@ fn retired_file(ctx: &Context) -> Option<PathBuf> {
         return None;
     };
     let name = format!("retired-keys-{}.json", ctx.run);
-    Some(if request.holders.is_empty() {
-        request.out.with_file_name(name)
-    } else {
-        ctx.file(&name)
-    })
+    let (beside, own) = (request.out.with_file_name(&name), ctx.file(&name));
+    let is_private = || !own.exists() && find_tracking_checkout(&beside).is_none();
+    let is_beside = request.holders.is_empty() && (beside.exists() || is_private());
+    Some(if is_beside { beside } else { own })
 }
 
 /// Saves the Secret's shares, unless a keys file has them or the Secret keeps them.
@@ -38,7 +37,7 @@ async fn save_last_copy(ctx: &Context, wanted: &Keys) -> Result<()> {
     if let Some(earlier) = Keys::read_file(&file).ok().filter(|it| !found.includes(it)) {
         found.shares.extend(earlier.shares);
     }
-    write_checked(&file, &found.to_json())
+    Ok(write_keys(&file, &found.to_json())?)
 }
 
 async fn write_shares(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<()> {

@@ -6,10 +6,11 @@
 use super::prelude::*;
 use super::support::data_keys::split_mount_tables;
 use super::support::new_cluster::is_serving;
-use super::support::parity::exact::{check_store_has_not_served, check_written_store};
+use super::support::parity::exact::check_written_store;
 use super::support::release::check_switch_holds;
 use super::support::run_files::{SealedCopyFiles, WRITTEN_STORE};
 use super::support::sealed_copy::ensure_sealed_copy;
+use super::support::served_store::check_store_has_not_served;
 use super::support::source::{check_source_is_unchanged, describe_new_store, discard_new_store};
 use crate::files::remove_file;
 use crate::storage::{self, barrier::offline::StoredCopy};
@@ -67,10 +68,10 @@ impl Action for WriteStore {
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let (first, store) = (ctx.first()?, ctx.file(WRITTEN_STORE));
         check_switch_holds(ctx).await?;
+        check_store_has_not_served(ctx).await?;
         stop_if_empty(ctx, &first, &armed).await?;
         let write = async {
             ensure_sealed_copy(ctx).await?;
-            check_store_has_not_served(ctx).await?;
             let voter = ctx.platform.identify_voter(&first).await?;
             let (snapshot, out) = (SealedCopyFiles::of(ctx).snapshot, store.clone());
             let edits = split_mount_tables(ctx, StoredCopy::Snapshot(snapshot.clone())).await?;

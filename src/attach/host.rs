@@ -295,6 +295,10 @@ impl Operator for RemoteOperator {
     fn can_wait(&self) -> bool {
         self.host.0.is_attended
     }
+
+    fn wants_rollback_on_failure(&self) -> bool {
+        !self.can_wait() && !self.flags.no_rollback
+    }
 }
 
 /// A question that is withdrawn when dropped: a signal or a time limit ended it.
@@ -314,6 +318,8 @@ pub struct FlagAnswers {
     pub yes: bool,
     /// `--confirm-outage`: answers questions that ask for this name.
     pub confirm_outage: Option<String>,
+    /// `--no-rollback`: after a failure in the outage, the run stops as it is.
+    pub no_rollback: bool,
 }
 
 impl FlagAnswers {

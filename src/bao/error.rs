@@ -19,6 +19,18 @@ pub enum Error {
         /// The error of the transport.
         why: String,
     },
+    /// A server has answered, but one side does not accept the other's TLS. It did not receive the call.
+    #[error("{node}: {call}: TLS failed: {why}")]
+    Tls {
+        /// The node's name.
+        node: String,
+        /// Method and path.
+        call: String,
+        /// The error of the handshake.
+        why: String,
+        /// What the operator can do about it.
+        cure: &'static str,
+    },
     /// The deadline passed: the server may have carried out the call.
     #[error("{node}: {call}: no answer within {}s", after.as_secs())]
     Timeout {
@@ -88,7 +100,10 @@ impl Error {
     /// True if another attempt may succeed: no connection, no response in time, or no leader.
     pub fn is_transient(&self) -> bool {
         match self {
-            Self::Unreachable { .. } | Self::Timeout { .. } | Self::Broken { .. } => true,
+            Self::Unreachable { .. }
+            | Self::Tls { .. }
+            | Self::Timeout { .. }
+            | Self::Broken { .. } => true,
             Self::Status { errors, .. } => {
                 let mut texts = NO_LEADER.iter();
                 texts.any(|text| errors.iter().any(|error| error.contains(text)))
@@ -102,10 +117,32 @@ impl Error {
         matches!(self.status(), Some(500 | 503)) || matches!(self, Self::Redirected { .. })
     }
 
+    /// True if the server is away, or has failed to carry out the call.
+    ///
+    /// Any other error is about the caller, or what stands between the two, and says nothing of the server's state.
+    pub(crate) const fn is_failure_of_server(&self) -> bool {
+        matches!(
+            self,
+            Self::Unreachable { .. }
+                | Self::Timeout { .. }
+                | Self::Broken { .. }
+                | Self::Status { status: 500.., .. }
+        )
+    }
+
+    /// Says what to do about an error that is no [failure of the server](Self::is_failure_of_server).
+    pub(crate) const fn describe_cure(&self) -> &'static str {
+        match self {
+            Self::Tls { cure, .. } => cure,
+            _ => "correct the listener, or the proxy before it, so that it answers this call",
+        }
+    }
+
     /// Returns the name of the node that was called.
     pub(crate) fn node(&self) -> Option<&str> {
         match self {
             Self::Unreachable { node, .. }
+            | Self::Tls { node, .. }
             | Self::Timeout { node, .. }
             | Self::Broken { node, .. }
             | Self::Status { node, .. }

@@ -138,8 +138,14 @@ impl Keys {
     /// Reads the fields of a Secret; `None` without shares.
     pub fn from_secret(data: &BTreeMap<String, SecretString>) -> Option<Self> {
         let shares = read_shares(data);
-        let token = data.get(ROOT_TOKEN).cloned().unwrap_or_default();
+        let token = Self::read_token(data);
         (!shares.is_empty()).then_some(Self { shares, token })
+    }
+
+    /// Returns the token of a Secret without the white space around it; empty if there is none.
+    pub(crate) fn read_token(data: &BTreeMap<String, SecretString>) -> SecretString {
+        let token = data.get(ROOT_TOKEN).map(ExposeSecret::expose_secret);
+        token.unwrap_or_default().trim().into()
     }
 
     /// True if there is a token.

@@ -30,6 +30,10 @@ pub trait Node: Send + Sync {
     async fn health(&self) -> Result<Health>;
     /// `GET sys/leader`.
     async fn leader(&self) -> Result<Leader>;
+    /// True if this standby passes each request without a header on consistency to its leader.
+    async fn forwards_plain_requests(&self) -> Result<bool> {
+        Ok(false)
+    }
 
     /// `PUT sys/init` with `shares` and `threshold`; deadline 60 s. Both are 0 for a server that
     /// unseals itself, which then gets no recovery keys.

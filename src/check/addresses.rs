@@ -13,7 +13,7 @@ use crate::context::{TestedAddresses, UsedAddresses};
 use crate::event::Event;
 use crate::model::counted;
 use crate::model::{CheckStatus, Finding};
-use crate::platform::{AddressRole, ClientAddress, Endpoint};
+use crate::platform::{AddressRole, ClientAddress, Endpoint, name_some};
 
 const ID: &str = "raft-addresses";
 /// Time for an election, and for labels, probes and endpoints to follow the members.
@@ -27,7 +27,7 @@ const BY_HAND: &str = "try it from a client";
 pub(crate) enum AddressTest {
     /// The members have just changed: an address gets time to follow them.
     AfterChange,
-    /// The first answers count.
+    /// The first answers count. Only a failure gets time, because labels follow an election late.
     Health,
     /// They count too, but no address is a reason against a run.
     Preflight,
@@ -46,8 +46,8 @@ enum EndpointState {
 
 /// Tests today's addresses and those that were `used`, and shows the findings.
 ///
-/// Only the backend of a route without an endpoint is a failure: other checks fail for a member that
-/// does not serve.
+/// Only a Service with clients and without an endpoint is a failure: other checks fail for a member
+/// that does not serve.
 pub(crate) async fn test_addresses(
     ctx: &Context,
     used: &UsedAddresses,
@@ -57,7 +57,12 @@ pub(crate) async fn test_addresses(
     for round in 0.. {
         found.retain(|_, it: &mut Finding| it.status == CheckStatus::Pass);
         let may_heal = test_remaining(ctx, used, round, &mut found).await;
-        if !may_heal || occasion != AddressTest::AfterChange || started.elapsed() >= SETTLING {
+        let is_patient = match occasion {
+            AddressTest::AfterChange => true,
+            AddressTest::Health => found.values().any(|it| it.status == CheckStatus::Fail),
+            AddressTest::Preflight => false,
+        };
+        if !may_heal || !is_patient || started.elapsed() >= SETTLING {
             break;
         }
         sleep(Duration::from_millis(500)).await;
@@ -113,7 +118,9 @@ async fn test_remaining(
         .collect();
     let (findings, mut may_heal) = (join_all(tests).await, false);
     for (address, finding) in all.iter().zip(findings) {
-        let is_lasting = is_idle(address) || address.endpoints.iter().any(|it| it.node.is_err());
+        let is_lasting = is_idle(address)
+            || address.role == AddressRole::Lost
+            || address.endpoints.iter().any(|it| it.node.is_err());
         may_heal |= finding.status != CheckStatus::Pass && !is_lasting;
         found.insert(address.name.clone(), finding);
     }
@@ -200,7 +207,7 @@ async fn test_address(
     }
     if let Some((service, port)) = &address.service {
         if count == 0 {
-            return describe_empty_service(ctx, name, service).await;
+            return describe_empty_service(ctx, address, service).await;
         }
         let serves =
             |it: &EndpointState| matches!(it, EndpointState::Active | EndpointState::Standby);
@@ -231,20 +238,44 @@ async fn test_address(
     )
 }
 
-async fn describe_empty_service(ctx: &Context, name: &str, service: &str) -> Finding {
+async fn describe_empty_service(ctx: &Context, address: &ClientAddress, service: &str) -> Finding {
+    let name = &address.name;
+    if address.role == AddressRole::Lost {
+        let message =
+            format!("{name} leads to the old server again, so its clients are not served");
+        let hint = format!(
+            "`baoctl repair` takes it again. To give it up, delete it or its annotation baoctl/routed-to. \
+             Apply the old release no more while {service} has clients"
+        );
+        return Finding::fail(ID, message, hint);
+    }
     let problem = "selects no pod that is ready, so its clients are not served";
-    let hint =
-        "compare its selector with the members' labels; `service_registration` sets the leader's";
-    match ctx.platform.list_routes_to(service).await {
-        Ok(routes) if routes.is_empty() => Finding::warn(ID, format!("{name} {problem}"), hint),
-        Ok(routes) => {
-            let message = format!("{name}, the backend of {}, {problem}", routes.join(", "));
+    let hint = if ctx
+        .platform
+        .list_unregistered()
+        .await
+        .is_ok_and(|it| !it.is_empty())
+    {
+        "`baoctl repair` restarts the members that run without `service_registration`"
+    } else if ctx
+        .platform
+        .closed_services()
+        .await
+        .is_ok_and(|all| all.iter().any(|it| it == service))
+    {
+        "a run has closed it: end that run, or else `baoctl repair` opens it"
+    } else {
+        "compare its selector with the members' labels; `service_registration` sets the leader's"
+    };
+    match ctx.platform.list_users_of(service).await {
+        Ok(users) if users.is_empty() => Finding::warn(ID, format!("{name} {problem}"), hint),
+        Ok(users) => {
+            let message = format!("{name}, the backend of {}, {problem}", name_some(&users));
             Finding::fail(ID, message, hint)
         }
-        Err(error) => Finding::warn(
-            ID,
-            format!("{name} {problem}. Its routes are unknown: {error}"),
-            hint,
-        ),
+        Err(error) => {
+            let message = format!("{name} {problem}. Its clients are unknown: {error}");
+            Finding::fail(ID, message, hint)
+        }
     }
 }

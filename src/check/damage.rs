@@ -7,14 +7,22 @@ use super::snapshot_keys::open_keyring_of;
 use crate::context::internal::Result;
 use crate::context::{Keys, describe_damage};
 use crate::storage::SnapshotReader;
-use crate::storage::barrier::BarrierError;
 use crate::storage::barrier::contents::SnapshotContents;
+use crate::storage::barrier::{Barrier, BarrierError};
 
 /// Returns why no member may get this data, and the damaged entries that a cluster can do without.
 ///
-/// Only a server can judge data with auto-unseal: of that, the checksums are verified.
-pub(crate) fn list_damage(snapshot: &Path, keys: &Keys) -> Result<(Option<String>, Vec<String>)> {
-    let found = match open_keyring_of(snapshot, keys)? {
+/// Data with auto-unseal needs the data keys `of_seal`. Without them, only its checksums are verified.
+pub(crate) fn list_damage(
+    snapshot: &Path,
+    keys: &Keys,
+    of_seal: Option<Barrier>,
+) -> Result<(Option<String>, Vec<String>)> {
+    let opened = match of_seal {
+        Some(barrier) => Ok(barrier),
+        None => open_keyring_of(snapshot, keys)?,
+    };
+    let found = match opened {
         Err(BarrierError::UnknownFormat(_)) => {
             SnapshotReader::open(snapshot)?.for_each(|_, _| Ok(()))?;
             SnapshotContents::default()
@@ -35,7 +43,16 @@ pub(crate) fn list_damage(snapshot: &Path, keys: &Keys) -> Result<(Option<String
 impl SnapshotFile {
     /// Says why no member may get this data as it is.
     pub(crate) fn find_flaw(&self, keys: &Keys) -> Result<Option<String>> {
-        let (flaw, damaged) = list_damage(&self.path, keys)?;
+        self.find_flaw_with(keys, None)
+    }
+
+    /// Says the same, and decrypts data with auto-unseal by the data keys `of_seal`.
+    pub(crate) fn find_flaw_with(
+        &self,
+        keys: &Keys,
+        of_seal: Option<Barrier>,
+    ) -> Result<Option<String>> {
+        let (flaw, damaged) = list_damage(&self.path, keys, of_seal)?;
         Ok(flaw.or_else(|| (!damaged.is_empty()).then(|| describe_damage(&damaged))))
     }
 }

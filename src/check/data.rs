@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use indicatif::HumanBytes;
 
 use super::Findings;
+use super::completeness::{self, Inventory};
+use super::entry_sizes::LargeValues;
 use super::origin::{OLD_SEAL, Origin};
 use crate::bao::SealStatus;
 use crate::context::Remedy;
@@ -15,8 +17,8 @@ use crate::model::{StorageKind, parse_version};
 use crate::platform::PEBBLEDB_LOCK;
 use crate::storage::barrier::offline::split_namespace;
 use crate::storage::barrier::{KEYRING, UNSEAL_KEYS};
-use crate::storage::data_dir::{find_stray_directory, find_stray_file};
-use crate::storage::key::{MAX_ENTRY_BYTES, split};
+use crate::storage::data_dir::{find_stray_directory, find_stray_file, is_foreign_lock};
+use crate::storage::key::split;
 use crate::storage::{DigestSource, SourceState, StorageError};
 
 /// The built-in runbook that moves child namespaces.
@@ -56,27 +58,45 @@ pub(super) async fn check(
         statistics.add(&key, digest.bytes, digest.bytes / 4 * 3);
         stray = stray.or_else(|| describe_stray(&key));
     }
+    let is_serving = server.is_some_and(|it| !it.sealed);
     if let Some(what) = stray {
         findings.fail(
             "data-entries",
             format!("{what}, which the server did not write there"),
             "move it out of the data directory: it is a backup, or belongs to another program",
         );
-    } else if has_keyring && !has(UNSEAL_KEYS) {
+    } else if has_keyring && manifest.get(UNSEAL_KEYS).is_none() {
         let [why, next] = OLD_SEAL;
         findings.fail("data-entries", why, next);
     } else if has_keyring {
         findings.pass("data-entries", statistics.describe());
+    } else if is_serving && statistics.entries > 0 {
+        let hint = completeness::advise([KEYRING], true);
+        findings.fail("data-entries", StorageError::NoKeyring.to_string(), hint);
     } else {
         let hint = "check that this is the server's volume; \
                     if its data is lost, `baoctl restore FILE` brings back a backup";
         findings.fail("data-entries", StorageError::NoKeyring.to_string(), hint);
     }
+    let inventory = &statistics.inventory;
+    Box::pin(completeness::check(
+        ctx,
+        (server, is_serving),
+        inventory,
+        findings,
+    ))
+    .await?;
     check_other_files(ctx, &first, findings).await?;
     check_namespaces(ctx, server, &statistics, findings).await?;
     let locked = ctx.platform.read_entry(&first, own_lock::KEY).await?;
     if locked.is_none() {
         findings.pass("data-migration-lock", "no other migration is running");
+    } else if locked.is_some_and(|it| is_foreign_lock(&it)) {
+        let found = "the data directory has the migration lock of `bao operator migrate`, which runs or was killed. The \
+                     data directory is the whole data, and the copy is incomplete";
+        let hint = "when that program no longer runs, remove its lock with `bao operator migrate -reset -config=FILE`, \
+                    and repeat the command: `baoctl docs moved-by-hand`";
+        findings.fail("data-migration-lock", found, hint);
     } else {
         // Beside Raft files it is that of a finished migration, also if the release was set back.
         let storage = if ctx.platform.volume(&first).await?.raft_files {
@@ -88,7 +108,7 @@ pub(super) async fn check(
         let found = format!("the data directory has the migration lock `{key}`");
         findings.fail("data-migration-lock", found, migration_lock_hint(storage));
     }
-    Ok(statistics.check_sizes(findings))
+    Ok(statistics.check_sizes(false, findings))
 }
 
 fn describe_stray(key: &str) -> Option<String> {
@@ -154,10 +174,10 @@ pub(super) struct EntryStatistics {
     pub(super) sealed_namespaces: u64,
     /// True if one entry has all mounts, as on file storage.
     has_whole_table: bool,
-    oversized: Vec<String>,
-    largest: u64,
+    pub(super) large: LargeValues,
     leases: u64,
     pub(super) origin: Origin,
+    pub(super) inventory: Inventory,
 }
 
 impl EntryStatistics {
@@ -166,6 +186,7 @@ impl EntryStatistics {
         self.entries += 1;
         self.bytes += stored;
         self.origin.add(key);
+        self.inventory.add(key, stored);
         self.has_whole_table |= split_namespace(key).1 == "core/mounts";
         if let Some(rest) = key.strip_prefix("namespaces/") {
             let id = rest.split('/').next().unwrap_or_default();
@@ -173,32 +194,18 @@ impl EntryStatistics {
             self.sealed_namespaces += u64::from(rest.ends_with("/core/seal-config"));
         }
         self.leases += u64::from(key.starts_with("sys/expire/id/"));
-        if value > MAX_ENTRY_BYTES {
-            self.largest = self.largest.max(value);
-            self.oversized.push(key.to_owned());
-        }
-    }
-
-    /// Returns the `max_entry_size` with which each value can be written again, unless the default does.
-    pub(super) fn find_entry_limit(&self) -> Option<u64> {
-        (self.largest > 0).then(|| (self.largest * 2).next_power_of_two())
+        self.large.add(key, value);
     }
 
     /// Checks origin, large values and leases. The returned [`Source`] has only the numbers and sizes.
-    pub(super) fn check_sizes(self, findings: &mut Findings) -> Source {
+    ///
+    /// `is_target_on_raft` is true if a snapshot goes to a release that has its Raft stanza already.
+    pub(super) fn check_sizes(self, is_target_on_raft: bool, findings: &mut Findings) -> Source {
         self.origin.check(findings);
-        let max_entry_size = self.find_entry_limit();
-        if let Some((example, size)) = self.oversized.first().zip(max_entry_size) {
-            findings.warn(
-                "data-entry-sizes",
-                format!(
-                    "{} over 1 MiB, for example {example}", counted(self.oversized.len(), "value")
-                ),
-                format!("baoctl sets max_entry_size = {size} for Raft, so that they can be written again"),
-            );
-        } else {
-            findings.pass("data-entry-sizes", "every value fits Raft's entry size");
-        }
+        let max_entry_size = self
+            .large
+            .find_limit(is_target_on_raft && !self.has_whole_table);
+        self.large.check(max_entry_size, findings);
         if self.leases > 0 {
             let hint = "the server revokes those that have expired at the first unseal";
             findings.warn("data-leases", counted(self.leases, "lease"), hint);

@@ -3,10 +3,9 @@
 use serde_json::json;
 
 use super::Findings;
-use super::origin::Origin;
 use crate::bao::SealStatus;
-use crate::context::internal::{Context, Result};
-use crate::context::{ConsulPrefix, ExternalStorage, Fact, PostgresTable};
+use crate::context::internal::{Context, Error, Result};
+use crate::context::{ConsulPrefix, CountedRows, ExternalStorage, Fact, Remedy, bail};
 use crate::platform;
 use crate::platform::config::is_true;
 use crate::storage::{DigestList, SourceState};
@@ -14,7 +13,8 @@ use crate::storage::{DigestList, SourceState};
 /// The storages that the tests move.
 const TRIED: [&str; 2] = ["consul", "postgresql"];
 
-pub(super) const ROWS: &str = "data-rows";
+const POSTGRESQL: &str = "postgresql";
+const ROWS: &str = "data-rows";
 pub(super) const REGISTRATION: &str = "server-registration";
 
 /// Tells all later calls on this context if the release has an external storage.
@@ -65,34 +65,55 @@ pub(super) async fn check(
     }
     let hint = "no server was stopped: correct that, then repeat the command";
     let copied = findings.accept(id, copied, hint);
-    if let Some(copied) = copied.as_ref().filter(|_| name == "postgresql") {
-        warn_of_hidden_rows(ctx, copied, findings).await?;
+    if let Some(copied) = copied.as_ref().filter(|_| name == POSTGRESQL) {
+        let counted = require_all_rows(ctx, copied, live).await;
+        if findings.accept(ROWS, counted, hint).is_some() {
+            findings.pass(ROWS, "the table has no row that the server does not list");
+            ctx.add_facts([(CountedRows::NAME.to_owned(), json!(CountedRows {}))].into());
+        }
     }
     Ok(copied.is_some())
 }
 
-/// The backend lists by `LIKE` without escaping. What that hides leaves no trace in a copy.
-async fn warn_of_hidden_rows(
+/// Refuses a copy of PostgreSQL that lacks a row. What the server does not list leaves no trace in it.
+///
+/// While clients write, the numbers of rows and entries differ, so only names are compared.
+pub(crate) async fn require_all_rows(
     ctx: &Context,
     copied: &DigestList,
-    findings: &mut Findings,
+    state: SourceState,
 ) -> Result<()> {
-    let product = if Origin::of(copied)?.is_vault() {
-        "vault"
-    } else {
-        "openbao"
+    if ctx
+        .find::<ExternalStorage>()
+        .is_none_or(|it| it.0 != POSTGRESQL)
+    {
+        return Ok(());
+    }
+    ctx.meter.waiting("the number of rows in the table");
+    let Some(mut count) = ctx.platform.count_rows().await? else {
+        bail!("the rows of the table cannot be counted: its stanza is gone");
     };
-    let named = ctx.platform.read_storage_option("table").await?;
-    let table = PostgresTable(named.unwrap_or(format!("{product}_kv_store")));
-    let why = format!(
-        "the copy has {} entries, and lacks any below a directory with a backslash in its name. Compare that with `{}`",
-        copied.len(),
-        table.format_count()
-    );
-    let hint = "if the table has more than clients have written since, do not continue: `baoctl docs other-storages`";
-    findings.warn(ROWS, why, hint);
-    ctx.add_facts([(PostgresTable::NAME.to_owned(), json!(table))].into());
-    Ok(())
+    let remedy = match state {
+        SourceState::Live => Remedy::ByHand,
+        SourceState::Sealed => Remedy::RollBack,
+    };
+    count.doubtful.retain(|it| copied.get(it).is_none());
+    let (rows, entries) = (count.rows, copied.len() as u64);
+    let why = if !count.doubtful.is_empty() {
+        format!(
+            "the copy lacks rows that the server does not list: {}. Write each such secret to a name \
+             without a backslash, and delete the old one",
+            count.doubtful.join(", ")
+        )
+    } else if state == SourceState::Sealed && rows != entries {
+        format!("the table has {rows} rows, but its copy has {entries} entries")
+    } else {
+        return Ok(());
+    };
+    Err(Error::with_remedy(
+        remedy,
+        format!("{why}: see `baoctl docs other-storages`"),
+    ))
 }
 
 /// Warns of the names that this storage gives to the servers. OpenBao registers only in Kubernetes.

@@ -86,16 +86,16 @@ pub(crate) async fn has_moved(ctx: &Context) -> Result<bool> {
         }
     }
     let mut unshown = Findings::new(Arc::new(Fanout::default()));
-    if other_cluster::find(ctx, &mut unshown).await?.is_none() {
+    let Some(other) = other_cluster::find(ctx, &mut unshown).await? else {
         return Ok(true);
-    }
+    };
     // After a move by hand the old data has no migration lock.
     unshown.list.clear();
-    other_cluster::check(ctx, &mut unshown).await?;
+    other_cluster::check(ctx, other, &mut unshown).await?;
     Ok(unshown
         .list
         .iter()
-        .any(|it| it.id == other_cluster::LEFT_BEHIND))
+        .any(|it| it.id == other_cluster::LEFT_BEHIND && it.status == CheckStatus::Fail))
 }
 
 impl HealthCheck<'_> {
@@ -117,7 +117,10 @@ impl HealthCheck<'_> {
         if let Ok(stores) = VolumeStores::observe(ctx).await
             && !members.is_set_back()
         {
-            super::stores::warn_of_others(&stores, "which no server uses", &mut found);
+            Box::pin(super::unused_stores::check_beside_raft(
+                ctx, &stores, &mut found,
+            ))
+            .await;
         }
         let mut next = Vec::new();
         if is_served {

@@ -102,7 +102,8 @@ pub(super) async fn check(
             read => read?,
         };
         super::snapshot_keys::check_cluster_keys(ctx, &snapshot, findings).await?;
-        joining.max_entry_size = snapshot.statistics.find_entry_limit();
+        let is_on_raft = ctx.platform.release().await?.storage == StorageKind::Raft;
+        joining.max_entry_size = snapshot.statistics.large.find_limit(is_on_raft);
     } else {
         let why = format!("{at} is on {} storage", status.storage_type);
         let hint =

@@ -5,9 +5,11 @@
 
 mod addresses;
 mod cluster;
+mod completeness;
 mod damage;
 mod data;
 mod engines;
+mod entry_sizes;
 mod external;
 mod health;
 mod joining_server;
@@ -25,6 +27,7 @@ mod released;
 mod repair;
 mod repository;
 mod request;
+mod restored_audit;
 mod seal;
 mod server;
 mod snapshot;
@@ -36,6 +39,7 @@ mod snapshot_token;
 mod space;
 mod stopped_server;
 mod stores;
+mod unused_stores;
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -44,9 +48,11 @@ use serde_json::json;
 
 pub(crate) use addresses::{AddressTest, test_addresses};
 pub(crate) use cluster::are_shares_in_force;
+pub(crate) use completeness::require_complete_source;
 pub(crate) use damage::list_damage;
 pub(crate) use data::TESTED_VERSION;
 pub use data::{NAMESPACE_RUNBOOK, NOT_MOVED};
+pub(crate) use external::require_all_rows;
 pub(crate) use health::{HealthCheck, has_moved, judge_snapshot};
 pub(crate) use overwrite::check_replacement;
 pub use released::{
@@ -317,8 +323,9 @@ pub(crate) fn is_for_consent(finding: &Finding) -> bool {
     let harms = [
         reads::PLANNED,
         other_cluster::LEFT_BEHIND,
-        stores::OTHER_STORE,
-        external::ROWS,
+        unused_stores::OTHER_STORE,
+        completeness::EMPTY_FILES,
+        completeness::UNOWNED,
         external::REGISTRATION,
         "cluster-owner",
         "keys-out",

@@ -5,8 +5,9 @@ use super::engines::check_target_engines;
 use super::keys::check_keys;
 use super::origin::check_edition;
 use super::reachable::{self, NO_LEADER, find_leader};
+use super::restored_audit::check_restored_audit;
 use super::server::check_seal;
-use super::snapshot::{check_namespaces, check_restored_audit, check_target};
+use super::snapshot::{check_namespaces, check_target};
 use super::{Findings, describe_source};
 use crate::bao::SealStatus;
 use crate::context::internal::{Context, Result, observe_source_server};
@@ -71,7 +72,7 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
         findings.fail("server-version", found, "give it that of the source");
     }
     let devices = &configuration.audit;
-    let audited = check_restored_audit(findings, devices, &release, data.of_vault);
+    let audited = check_restored_audit(ctx, findings, devices, &release, data.of_vault);
     super::space::check(ctx, &ctx.platform.members(), data.bytes, findings).await?;
     let switch = RaftSwitch::new(ctx.replicas, data.max_entry_size);
     super::release::check_switch(ctx, &switch, findings).await;
@@ -152,7 +153,7 @@ async fn check_raft_data(
         check_namespaces(findings, &snapshot);
     }
     let seal = super::snapshot::check_seal(source, findings, &snapshot).await;
-    let data = snapshot.statistics.check_sizes(findings);
+    let data = snapshot.statistics.check_sizes(true, findings);
     Ok(seal.map(|_| data))
 }
 

@@ -42,7 +42,7 @@ pub(crate) async fn check_replacement(
     if !keeps_keys {
         check_seal(ctx, &mut findings, file).await;
     }
-    let keeps_audit = keeps_keys || file.check_audit(&mut findings, barrier, &release);
+    let keeps_audit = keeps_keys || file.check_audit(ctx, &mut findings, barrier, &release);
     let contents = file
         .check_contents(ctx, barrier, &release.version, &mut findings)
         .await?;

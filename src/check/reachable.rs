@@ -16,7 +16,6 @@ pub(super) fn pass(server: &str, label: &str, status: &SealStatus, findings: &mu
 pub(super) async fn fail(ctx: &Context, member: &str, error: &Error, findings: &mut Findings) {
     let log = ctx.read_log(member, 3).await;
     let (why, log) = (error.to_string(), log.join(" | "));
-    let alerts = ["CertificateRequired", "BadCertificate", "UnknownCA"];
     let runs = ctx
         .platform
         .instance(member)
@@ -25,8 +24,8 @@ pub(super) async fn fail(ctx: &Context, member: &str, error: &Error, findings: &
     // The error says what the client lacks.
     let hint = if runs && ctx.node(member).is_err() {
         "then repeat the command".to_owned()
-    } else if alerts.iter().any(|it| why.contains(it)) {
-        bao::CLIENT_CERTIFICATE_HINT.to_owned()
+    } else if let Error::Node(bao::Error::Tls { cure, .. }) = error {
+        (*cure).to_owned()
     } else {
         format!("start {member} and unseal it. The end of its log: {log}")
     };

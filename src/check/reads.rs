@@ -4,7 +4,7 @@ use super::Findings;
 use crate::context::internal::{Context, Result};
 use crate::context::{ADD_MEMBERS, JOIN_CLUSTER};
 use crate::platform::standbys::{
-    ConsistentReads, drops_setting, forwards_reads, predates_standby_reads,
+    ConsistentReads, DROPPED, ONE_FILE, drops_setting, forwards_reads, predates_standby_reads,
 };
 
 pub(super) const PLANNED: &str = "release-reads";
@@ -13,9 +13,7 @@ const STALE: &str = "right after a write, a standby may answer 404 or the old va
 const FORWARDED: &str = "clients read their own writes: standbys forward reads to the leader";
 const OLD_VERSION: &str =
     "standbys forward reads to the leader, but by default only up to OpenBao 2.4";
-const DROPPED: &str =
-    "ignores `disable_standby_reads`, because it starts with a directory or with several files";
-const ONE_FILE: &str = "start each server with one `-config=FILE`, or upgrade the cluster to 2.7";
+const OR_FLAG: &str = "or accept old values with --standby-reads";
 const GUIDE: &str = "see `baoctl docs consistent-reads`";
 
 /// Says what clients will see of the members that the run makes.
@@ -25,20 +23,21 @@ pub(super) async fn check_switch(ctx: &Context, findings: &mut Findings) {
         return;
     }
     let version = platform.release().await.map(|it| it.version).ok();
-    let Some(reads) = ConsistentReads::of(platform) else {
+    let dropping = version.as_ref().filter(|it| drops_setting(platform, it));
+    let is_given_up = ctx.arguments.allows_standby_reads && dropping.is_some();
+    let Some(reads) = ConsistentReads::of(platform).filter(|_| !is_given_up) else {
         if version.is_some_and(|it| predates_standby_reads(&it)) {
             return findings.pass(PLANNED, OLD_VERSION);
         }
-        let why = format!(
-            "without --consistent-reads, clients do not always read their own writes: {STALE}"
-        );
-        return findings.warn(PLANNED, why, format!("add that flag; {GUIDE}"));
+        let why = format!("this run lets standbys answer reads: {STALE}");
+        return findings.warn(PLANNED, why, GUIDE);
     };
-    if let Some(version) = version.filter(|it| drops_setting(platform, it)) {
+    if let Some(version) = dropping {
         let why = format!("OpenBao {version} {DROPPED}: {STALE}");
-        findings.warn(PLANNED, why, format!("{ONE_FILE}; {GUIDE}"));
+        findings.fail(PLANNED, why, format!("{ONE_FILE}, {OR_FLAG}; {GUIDE}"));
     } else if ctx.has_action(ADD_MEMBERS) && !reads.was_set {
-        let why = "today's members restart for --consistent-reads: clients wait for one election";
+        let why =
+            "today's members restart to forward reads to the leader: clients wait for one election";
         findings.warn(PLANNED, why, GUIDE);
     } else {
         findings.pass(PLANNED, FORWARDED);
@@ -59,7 +58,7 @@ pub(super) async fn check_switch(ctx: &Context, findings: &mut Findings) {
     }
 }
 
-/// Warns of an upgrade after which standbys begin to answer reads.
+/// Refuses an upgrade after which standbys begin to answer reads.
 pub(super) async fn check_upgrade(
     ctx: &Context,
     [old, new]: [&str; 2],
@@ -69,12 +68,18 @@ pub(super) async fn check_upgrade(
     if !predates_standby_reads(old) || predates_standby_reads(new) {
         return Ok(());
     }
-    if drops_setting(platform, new) {
-        let why = format!("OpenBao {new} {DROPPED}: {STALE}");
-        findings.warn(PLANNED, why, GUIDE);
+    let (why, cure) = if drops_setting(platform, new) {
+        (format!("OpenBao {new} {DROPPED}: {STALE}"), ONE_FILE)
     } else if !forwards_reads(platform).await? {
-        let hint = format!("set `disable_standby_reads` first; {GUIDE}");
-        findings.warn(PLANNED, format!("with OpenBao {new}, {STALE}"), hint);
+        let cure = "first add `disable_standby_reads = true` to the configuration";
+        (format!("with OpenBao {new}, {STALE}"), cure)
+    } else {
+        return Ok(());
+    };
+    if ctx.arguments.allows_standby_reads {
+        findings.warn(PLANNED, why, GUIDE);
+    } else {
+        findings.fail(PLANNED, why, format!("{cure}, {OR_FLAG}; {GUIDE}"));
     }
     Ok(())
 }
@@ -86,6 +91,8 @@ pub(super) struct ObservedReads {
     pub(super) answering: Vec<String>,
     /// The number of those that left it to the leader.
     pub(super) forwarding: usize,
+    /// True if one leaves it to the leader by `consistency_missing_header_forward`.
+    pub(super) has_forwarding_listener: bool,
 }
 
 /// Judges a cluster of several members by its standbys, and by what a restart would give them.
@@ -104,7 +111,7 @@ pub(super) async fn check_cluster(
         let restart = "restart each, one at a time: the configuration has `disable_standby_reads`";
         let why = format!("{STALE}: {}", seen.answering.join(", "));
         findings.warn(RUNNING, why, if is_set { restart } else { &set });
-    } else if is_set && seen.forwarding > 0 {
+    } else if is_set && seen.forwarding > 0 || seen.has_forwarding_listener {
         findings.pass(RUNNING, FORWARDED);
     } else if is_set {
         findings.pass(

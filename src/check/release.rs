@@ -2,8 +2,8 @@
 
 use super::Findings;
 use crate::context::OtherCluster;
-use crate::context::Remedy;
 use crate::context::internal::{Context, Result};
+use crate::context::{Remedy, own_lock};
 use crate::model::StorageKind;
 use crate::model::counted;
 use crate::platform::{RaftSwitch, Release, SecretName};
@@ -40,6 +40,9 @@ pub(super) async fn check(
 
     let hint = if is_on_raft {
         "the running release uses them: leave them in place"
+    } else if own_lock::has_foreign_lock(ctx).await {
+        "they are the incomplete copy of `bao operator migrate`: do not configure the server for them. When that program no longer \
+         runs, move `vault.db` and `raft/` away"
     } else {
         "if a server ever served from them, they hold the newest data: `baoctl repair` configures it for Raft again. Only if none did, \
          move `vault.db` and `raft/` away: the old unseal key would start a second cluster from them"

@@ -56,7 +56,7 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     }
     if let Some(leader) = leader {
         findings.pass("raft-leader", format!("{} leads", leader.member));
-    } else if ctx.cluster_address.is_none() && !ctx.is_overwrite() {
+    } else if ctx.cluster_address.is_none() && !ctx.is_overwrite() && !situation.may_be_served() {
         let hint = "unless there is a leader once all are unsealed, the run continues from the most advanced store";
         findings.warn("raft-leader", "no member of this target leads", hint);
     }
@@ -139,9 +139,11 @@ fn check_members(ctx: &Context, survey: &Survey, findings: &mut Findings) {
         } else {
             let fault = match it.process {
                 ProcessState::Sealed | ProcessState::Empty => "is sealed or empty",
+                // That fails with its cure.
+                ProcessState::Unknown { .. } => continue,
                 _ => "is down, or does not answer",
             };
-            let hint = "the run starts and unseals it, and replaces its store only if that fails";
+            let hint = "the run starts and unseals it, and replaces its store only if that is lost or damaged";
             findings.warn(id, format!("{member} {fault}"), hint);
         }
     }

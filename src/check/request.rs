@@ -16,7 +16,7 @@ use crate::context::token::Needed;
 use crate::context::{
     CheckedCluster, KeyRequest, Keys, Namespaces, Request, Source, UNSEAL_NAMESPACE, name_all,
 };
-use crate::files::is_volatile;
+use crate::files::{explain_tracked, is_volatile};
 use crate::model::counted;
 use crate::model::{StorageKind, parse_version};
 use crate::platform::config::SHAMIR;
@@ -69,7 +69,7 @@ impl Cluster<'_> {
             findings.fail(id, why, "run this command on its machine");
             return Ok(());
         }
-        let (repository, out) = (self.ctx.repository.as_ref(), keys.out.display());
+        let out = keys.out.display();
         let path = rotation_path(status.recovery_seal, "init");
         if self.read(&path).await?["data"]["started"] == Value::Bool(true) {
             let hint = format!("finish it, or cancel it: `bao delete {path}`");
@@ -77,12 +77,9 @@ impl Cluster<'_> {
         } else if keys.out.symlink_metadata().is_ok() {
             let why = format!("{out} exists, and may hold keys");
             findings.fail(id, why, "name a new one with --out");
-        } else if repository
-            .is_some_and(|it| keys.holders.is_empty() && keys.out.starts_with(&it.path))
-        {
-            let why = "the file with the plain shares would be in the repository";
-            let hint = "name one outside it with --out";
-            findings.fail(id, why, hint);
+        } else if let Some(why) = explain_tracked(&keys.out).filter(|_| keys.holders.is_empty()) {
+            let why = format!("{out} would have the plain shares, and {why}");
+            findings.fail(id, why, "name a file outside it with --out");
         } else {
             let (t, n) = (keys.threshold, keys.shares);
             let message = format!("from {} of {} shares to {t} of {n}", status.t, status.n);

@@ -24,8 +24,8 @@ pub(super) async fn check(
     findings: &mut Findings,
 ) -> Result<Option<SealStatus>> {
     let first = ctx.first()?;
-    if other.is_some() {
-        return other_cluster::check(ctx, findings).await;
+    if let Some(other) = other {
+        return other_cluster::check(ctx, other, findings).await;
     }
     let status = match observe_source_server(ctx).await {
         Ok(SourceServer::Serving(status)) => status,

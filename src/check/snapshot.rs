@@ -8,7 +8,7 @@ use serde_json::json;
 use super::Findings;
 use super::keys::{check_shares, check_unseal_secret};
 use super::origin::{OLD_SEAL, Version};
-use super::server::AUDIT_HINT;
+use super::restored_audit::check_restored_audit;
 use super::snapshot_file::{REQUIRED, SnapshotFile};
 use super::snapshot_keys::{OpenSnapshot, SealedSums};
 use crate::bao::{AuditDevice, SealStatus};
@@ -58,6 +58,15 @@ pub(super) async fn check(
     let (size, index) = (snapshot.statistics.describe(), snapshot.index);
     let found = format!("{file}: {size}, all checksums match; saved at index {index}");
     findings.pass(id, [&[found], &input.notes[..]].concat().join("; "));
+    let tables = snapshot.statistics.inventory.list_missing_tables();
+    if !tables.is_empty() {
+        let why = format!(
+            "the data lacks {}: its mounts would be gone",
+            tables.join(", ")
+        );
+        let hint = "use another copy, or see `baoctl docs damaged-data`";
+        findings.fail("snapshot-entries", why, hint);
+    }
     check_namespaces(findings, &snapshot);
     let version = check_version(findings, &snapshot, &release);
     let Some(seal) = check_seal(ctx, findings, &snapshot).await else {
@@ -78,7 +87,7 @@ pub(super) async fn check(
             .check_contents(ctx, &barrier, &release.version, findings)
             .await?;
         ctx.add_facts([(CheckedContents::NAME.to_owned(), json!(contents))].into());
-        (id, snapshot.check_audit(findings, &barrier, &release))
+        (id, snapshot.check_audit(ctx, findings, &barrier, &release))
     } else {
         let why = "only the seal opens the data: its entries, plugins and audit devices are not checked yet";
         let hint = "before it changes anything, the run tests the seal on a copy. With recovery keys or a root token it \
@@ -90,6 +99,12 @@ pub(super) async fn check(
         (known.unwrap_or_default(), !release.audit.is_empty())
     };
     check_target(ctx, findings, &cluster_id).await?;
+    Box::pin(super::snapshot_target::check_newer_copies(
+        ctx,
+        &snapshot.path,
+        findings,
+    ))
+    .await?;
     if ctx.platform.stops_sealed_source() {
         super::snapshot_target::check_peers(ctx, &snapshot.path, findings).await?;
     }
@@ -97,7 +112,8 @@ pub(super) async fn check(
         path: from.path.clone(),
         ..snapshot.to_snapshot()
     };
-    let data = snapshot.statistics.check_sizes(findings);
+    let is_on_raft = release.storage == StorageKind::Raft;
+    let data = snapshot.statistics.check_sizes(is_on_raft, findings);
     super::space::check(ctx, &ctx.platform.members(), data.bytes, findings).await?;
     let switch = RaftSwitch::new(ctx.replicas, data.max_entry_size);
     super::release::check_switch(ctx, &switch, findings).await;
@@ -306,6 +322,7 @@ impl SnapshotFile {
     /// Checks the audit devices. Returns true if they are kept.
     pub(super) fn check_audit(
         &self,
+        ctx: &Context,
         findings: &mut Findings,
         barrier: &Barrier,
         release: &Release,
@@ -314,42 +331,8 @@ impl SnapshotFile {
         let hint = "baoctl cannot compare its audit devices with the release: use another snapshot";
         let devices = findings.accept("snapshot-audit", devices, hint);
         let of_vault = self.statistics.origin.is_vault();
-        devices.is_some_and(|it| check_restored_audit(findings, &it, release, of_vault))
+        devices.is_some_and(|it| check_restored_audit(ctx, findings, &it, release, of_vault))
     }
-}
-
-/// Returns true if the new cluster keeps the audit devices: the release declares the same ones.
-///
-/// Without its stanza the server would open a device and then disable it. One of HashiCorp Vault was made
-/// through the API, and with a stanza of the same name no member becomes active.
-pub(super) fn check_restored_audit(
-    findings: &mut Findings,
-    devices: &BTreeMap<String, AuditDevice>,
-    release: &Release,
-    of_vault: bool,
-) -> bool {
-    let id = "snapshot-audit";
-    let found = counted(devices.len(), "audit device");
-    if *devices == release.audit && (!of_vault || devices.is_empty()) {
-        findings.pass(id, format!("{found}, as configured"));
-        return true;
-    }
-    if release.audit.is_empty() {
-        let why = format!("{found}, but the release declares none");
-        let hint =
-            "they are not restored, so that the server does not write to the old cluster's targets";
-        findings.warn(id, why, hint);
-    } else {
-        let (declared, has) = (release.audit.keys(), devices.keys());
-        let why = format!("the configuration declares {declared:?}, the source has {has:?}");
-        let hint = if of_vault {
-            "remove the audit stanzas from the release, and add them after the move"
-        } else {
-            AUDIT_HINT
-        };
-        findings.fail(id, why, hint);
-    }
-    false
 }
 
 /// Checks that no member has data.

@@ -1,5 +1,6 @@
 //! Judges the decrypted entries of a snapshot, alike for `backup` and for `restore`.
 
+use super::completeness::warn_of_unowned;
 use super::engines::check_stored_engines;
 use super::{Findings, SnapshotFile};
 use crate::context::internal::{Context, Result, blocking};
@@ -50,6 +51,10 @@ impl SnapshotFile {
         if let Some(why) = name_all(closed, &found.sealed) {
             let hint = format!("a restore brings them back sealed, and {UNSEAL_NAMESPACE}");
             findings.warn("snapshot-namespaces", why, hint);
+        }
+        if !is_of_target && found.sealed.is_empty() {
+            let is_owned = |prefix: &str| found.mounts.iter().any(|it| it.prefix == prefix);
+            warn_of_unowned(&self.statistics.inventory.list_unowned(is_owned), findings);
         }
         check_stored_engines(
             findings,

@@ -14,9 +14,10 @@ use crate::context::Remedy;
 use crate::context::internal::{Context, Result};
 use crate::context::sealed_source::{SEAL, SealConfig};
 use crate::context::{ADD_MEMBERS, JOIN_CLUSTER, Keys};
+use crate::model::Finding;
 use crate::storage::SnapshotReader;
 use crate::storage::barrier::{
-    Barrier, BarrierError, KEYRING, SHAMIR_KEY, UNSEAL_KEYS, decrypt_sealed,
+    Barrier, BarrierError, KEYRING, SHAMIR_KEY, UNSEAL_KEYS, decrypt_sealed, read_key_id,
 };
 use crate::storage::shamir::{Secret, combine_shares};
 
@@ -67,6 +68,28 @@ impl SnapshotFile {
     /// Returns the entry that the seal opens.
     pub(crate) fn stored_keys(&self) -> &[u8] {
         self.entry(UNSEAL_KEYS)
+    }
+
+    /// Returns the entries that lead from the seal to the data keys.
+    pub(crate) fn list_key_entries(&self) -> [Vec<u8>; 2] {
+        [UNSEAL_KEYS, KEYRING].map(|it| self.entry(it).to_vec())
+    }
+
+    /// Warns if the data needs another key of the seal than the one that has sealed this snapshot.
+    ///
+    /// A new leader encrypts the root key again, but gives that up if there are no recovery keys.
+    /// Source: `UpgradeKeys` in `vault/seal_autoseal.go`.
+    pub(crate) fn find_old_seal_key(&self) -> Option<Finding> {
+        let (needed, current) =
+            read_key_id(self.stored_keys()).zip(read_key_id(&self.sealed_sums))?;
+        let why = format!(
+            "the data opens only with the seal's key {needed:?}, and its current key is {current:?}"
+        );
+        let hint = format!(
+            "`bao write -f sys/rotate/root` encrypts it with the current key. Keep the key {needed:?} until then, and as \
+             long as the snapshots from before"
+        );
+        (self.has_auto_seal() && needed != current).then(|| Finding::warn("keys-seal", why, hint))
     }
 
     /// Opens the keyring with the plain text of `core/root-key`.

@@ -1,4 +1,4 @@
-//! The servers that stand in the way of a restore: members with data, and those of the lost cluster.
+//! What stands in the way of a restore: members with data, those of the lost cluster, and newer copies.
 
 use std::path::Path;
 use std::time::Duration;
@@ -10,7 +10,8 @@ use tokio::time::timeout;
 use super::Findings;
 use crate::bao::lookup;
 use crate::context::internal::{Context, Result};
-use crate::context::{Survey, diagnose, is_set_back};
+use crate::context::last_copy::{NewerCopy, list_newer_copies};
+use crate::context::{Remedy, Survey, diagnose, is_set_back};
 use crate::model::{StorageKind, quote};
 use crate::storage::SnapshotReader;
 use crate::storage::snapshot::Meta;
@@ -34,6 +35,44 @@ pub(crate) async fn find_way_past_data(ctx: &Context, file: &Path) -> Option<(St
         repair = format!("{repair} --from-backup {}", quote(&file.to_string_lossy()));
     }
     (!situation.is_served).then_some((situation.verdict, repair))
+}
+
+/// Refuses a snapshot if a cleanup would later remove the only copy of newer writes.
+pub(super) async fn check_newer_copies(
+    ctx: &Context,
+    file: &Path,
+    findings: &mut Findings,
+) -> Result<()> {
+    let (id, newer) = ("snapshot-newest", list_newer_copies(ctx, file).await?);
+    let Some(newest) = newer.first() else {
+        return Ok(());
+    };
+    let why = format!("{newest} has writes that the snapshot lacks");
+    if ctx.arguments.loses_writes {
+        let directory = ctx.platform.run_dir().display();
+        findings.warn(
+            id,
+            why,
+            format!("they are given up, and stay in {directory} as given-up-…"),
+        );
+        return Ok(());
+    }
+    let cure = match newest {
+        NewerCopy::File(path) => format!(
+            "use that file: `baoctl restore {}`",
+            quote(&path.to_string_lossy())
+        ),
+        NewerCopy::Store(..) => "copy its vault.db to this machine, and restore that".to_owned(),
+    };
+    findings.remedy = Some(Remedy::RepairWith(vec![
+        "--lose-writes    # gives up the newer writes".to_owned(),
+    ]));
+    findings.fail(
+        id,
+        why,
+        format!("{cure}. To restore the older data, add --lose-writes"),
+    );
+    Ok(())
 }
 
 /// Checks from one machine that no other member of the snapshot's cluster is unsealed.

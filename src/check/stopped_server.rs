@@ -126,7 +126,14 @@ pub(super) async fn check_data(
         }
         Err(error) => return Err(error),
     };
-    status.cluster_id = Some(data.cluster_id().await?);
+    let hint = "put its file back from a backup: `baoctl docs damaged-data`";
+    status.cluster_id = match data.cluster_id().await {
+        Err(Error::Refused { why, .. }) => {
+            findings.fail("keys-data", why, hint);
+            return Ok(None);
+        }
+        id => Some(id?),
+    };
     findings.pass("keys-data", "the unseal shares open the data directory");
     let configuration = data.read_configuration().await?;
     let needs_root = !configuration.namespaces.is_empty() && !ctx.has_action("write-store");

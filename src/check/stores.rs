@@ -1,27 +1,26 @@
-//! Chooses the source among the stores of a volume, and names the others.
+//! Chooses the source among the stores of a volume.
 
 use std::sync::Arc;
 
 use serde_json::json;
 
 use super::other_cluster::{self, LEFT_BEHIND};
+use super::unused_stores::{OTHER_STORE, check_before_move};
 use super::{Findings, stopped_server};
 use crate::bao::SealStatus;
 use crate::context::internal::{Context, Error, Result};
-use crate::context::sealed_source::{SALT, read_value};
-use crate::context::{Fact, LeftBehind, OtherCluster, Survey, VolumeStores};
+use crate::context::{Fact, HandCopy, LeftBehind, OtherCluster, Survey, VolumeStores};
 use crate::event::Fanout;
 use crate::model::StorageKind;
 use crate::platform::{self, Stores};
 use crate::storage::barrier::KEYRING;
-use crate::storage::{Digest, data_dir};
-
-pub(super) const OTHER_STORE: &str = "data-other-store";
 
 /// The contents of a `pebbledb` store, compared with the data directory beside it.
 enum StoreContents {
     Empty,
-    /// The same data, which was moved there and may have changed since.
+    /// A copy of the data directory. Either may have changed since.
+    Copy(HandCopy),
+    /// Such a copy, which only a run can compare.
     Moved,
     /// So many entries of another cluster.
     Other(usize),
@@ -112,39 +111,13 @@ pub(super) async fn choose_source(
         Some(_) => found.remove_source(source.get()),
         None => source.set(None),
     }
-    warn_of_others(&found, "which this run does not move", findings);
+    let is_source = other.is_none() && found.has_configured && configured == StorageKind::Pebbledb;
+    let moved = is_source.then_some(configured);
+    Box::pin(check_before_move(ctx, &found, moved, findings)).await?;
     Ok(other)
 }
 
-/// Names each store that is not the source.
-pub(super) fn warn_of_others(found: &VolumeStores, fate: &str, findings: &mut Findings) {
-    for store in &found.others {
-        let hint = format!(
-            "if it has secrets that you need: `baoctl docs rescue`. Otherwise {}",
-            describe_removal(store.storage)
-        );
-        findings.warn(
-            OTHER_STORE,
-            format!("the volume also has {store}, {fate}"),
-            hint,
-        );
-    }
-}
-
-/// Says which files to take from a store's directory, which may also hold the store in use.
-pub(super) fn describe_removal(storage: StorageKind) -> String {
-    let files = match storage {
-        StorageKind::File => format!("its directories {}", data_dir::STORES.join(", ")),
-        StorageKind::Raft => "its vault.db, raft/raft.db and raft/snapshots".to_owned(),
-        StorageKind::Pebbledb => {
-            "its files *.sst, *.blob, [0-9]*.log, CURRENT, MANIFEST-*, OPTIONS-* and marker.*"
-                .to_owned()
-        }
-    };
-    format!("move only {files} off the volume: the store in use may lie among the other files")
-}
-
-/// Compares without keys: the salt is written once, and no two clusters encrypt it to the same bytes.
+/// Compares the store with the data directory. A dry run may know only the ids of their clusters.
 async fn compare_store(
     ctx: &Context,
     stores: &dyn Stores,
@@ -167,17 +140,14 @@ async fn compare_store(
         }
         entries => entries?,
     };
-    let salt = read_value(ctx, SALT)
-        .await?
-        .map(|it| Digest::of(&data_dir::encode(&it)));
-    Ok(match entries.get(KEYRING) {
-        None => StoreContents::Empty,
-        Some(_) if salt.is_some() && entries.get(SALT) == salt => StoreContents::Moved,
-        Some(_) => StoreContents::Other(entries.len()),
-    })
+    if entries.get(KEYRING).is_none() {
+        return Ok(StoreContents::Empty);
+    }
+    let copy = ctx.compare_copy(&entries).await?;
+    Ok(copy.map_or(StoreContents::Other(entries.len()), StoreContents::Copy))
 }
 
-/// Makes the data directory the source, unless the store has its data.
+/// Makes the data directory the source, unless the store has its data and may count.
 fn judge_store(
     ctx: &Context,
     left: &LeftBehind,
@@ -185,8 +155,10 @@ fn judge_store(
     status: Option<&SealStatus>,
     findings: &mut Findings,
 ) -> Option<OtherCluster> {
+    let takes_files = |it| ctx.choose_store(it, StorageKind::Pebbledb) == Some(StorageKind::File);
     let state = match contents {
-        StoreContents::Moved => return None,
+        StoreContents::Copy(copy) if takes_files(copy) => copy.to_string(),
+        StoreContents::Copy(_) | StoreContents::Moved => return None,
         StoreContents::Empty => "is empty".to_owned(),
         StoreContents::Other(entries) => {
             format!("was initialised as another cluster, and has {entries} entries")

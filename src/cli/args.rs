@@ -8,10 +8,10 @@ use clap::Args;
 
 use super::interview::{KeysNeed, ask_keys};
 use super::keys::KeysArgs;
-use super::reads::ReadsChoice;
+use super::reads::WantedCluster;
 use crate::attach::{self, Host, Viewer};
-use crate::context::{RepositorySource, SnapshotSource, Source};
-use crate::engine::{StepRange, fact};
+use crate::context::{JOIN_CLUSTER, RepositorySource, SnapshotSource, Source};
+use crate::engine::{ExecutionPlan, StepRange, fact};
 use crate::gitops;
 use crate::operation::RunKind;
 use crate::operation::choose_route;
@@ -149,19 +149,26 @@ pub struct RunbookArgs {
     /// wait while it restarts
     #[arg(long, value_name = "N", value_parser = parse_voters)]
     pub(super) voters: Option<u32>,
-    /// Let clients read their own writes, as on a single server (recommended): the leader then answers every read. See
-    /// `baoctl docs consistent-reads`
+    /// Let standbys answer reads, which relieves the leader. Right after a write, clients may then get 404 or the old value.
+    /// See `baoctl docs consistent-reads`
     #[arg(long)]
+    pub(super) standby_reads: bool,
+    /// Let clients read their own writes, which is the default
+    #[arg(long, hide = true, conflicts_with = "standby_reads")]
     pub(super) consistent_reads: bool,
+    /// Move or restore the data although the release declares no audit device, and the source has some
+    #[arg(long)]
+    pub(super) lose_audit: bool,
 }
 
 impl RunbookArgs {
-    /// Returns the choice of reads. It is open if the flag is missing and the command may ask.
-    pub(super) const fn reads(&self, may_ask: bool) -> ReadsChoice {
-        match (self.consistent_reads, may_ask) {
-            (true, _) => ReadsChoice::Consistent,
-            (false, true) => ReadsChoice::Open,
-            (false, false) => ReadsChoice::Unchanged,
+    /// Returns the cluster that this runbook makes with these flags.
+    pub(super) fn describe_cluster(&self, loaded: &Loaded) -> WantedCluster {
+        let plan = ExecutionPlan::new(&loaded.runbook);
+        WantedCluster {
+            members: loaded.runbook.replicas,
+            joins: plan.has(JOIN_CLUSTER),
+            allows_standby_reads: self.standby_reads,
         }
     }
 
@@ -247,6 +254,9 @@ pub struct StepArgs {
     /// after that time, it rolls back, and they wait for that too
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     pub(super) max_outage: Option<Duration>,
+    /// Without a terminal, stop after a failure in the outage and leave clients waiting, instead of rolling back
+    #[arg(long, conflicts_with = "max_outage", hide_short_help = true)]
+    pub(super) no_rollback: bool,
 }
 
 impl StepArgs {

@@ -20,7 +20,7 @@ use crate::files::{self, SNAPSHOT_TIME, file_error};
 use crate::journal::Armed;
 use crate::model::{CheckStatus, Mode, SilentMeter, StorageKind, quote};
 use crate::operation::RunKind;
-use crate::platform::Schedule;
+use crate::platform::{Schedule, retention};
 use crate::session::{
     CommandError, Exit, OpenTarget, Result, RunOptions, RunSession, blocks_new_run,
     check_no_outage, lock_run_dir,
@@ -46,7 +46,7 @@ pub struct Args {
     /// Directory for the snapshots [default: the current one; for a timer /var/backups/NAME]
     #[arg(value_name = "DIR")]
     directory: Option<PathBuf>,
-    /// Number of snapshots to keep; with --s3, of days
+    /// Number of newest snapshots to keep; with --s3, of days. Of unverified ones, the first of each of 4 weeks and 6 months stays too
     #[arg(long, value_name = "N", default_value_t = 14, value_parser = clap::value_parser!(u32).range(1..))]
     keep: u32,
     /// Set up a schedule: hourly, daily, or an expression of cron (Kubernetes) or systemd (host). `off` removes it
@@ -273,7 +273,14 @@ impl BackupSource<'_> {
         );
         let status = status.await.map_err(describe_error)?;
         let is_verified = status == CheckStatus::Pass;
-        let kind = if is_verified { "backup" } else { "unverified" };
+        // A rehearsal on a copy has the id of the real cluster.
+        let is_copy = self.target.local.as_ref().is_some_and(|it| it.has_copy());
+        let kind = match (is_copy, is_verified) {
+            (false, true) => "backup",
+            (false, false) => "unverified",
+            (true, true) => "rehearsal",
+            (true, false) => "rehearsal-unverified",
+        };
         let prefix = format!("{kind}-{}", self.id);
         let time = jiff::Timestamp::now().strftime(SNAPSHOT_TIME);
         // It counts for no --keep, and `*.snap` does not find it.
@@ -296,9 +303,15 @@ impl BackupSource<'_> {
                 format!("`baoctl repair` will not know this snapshot: {error}"),
             );
         }
-        let (all, mut removed) = (files::list_snapshots(directory, &prefix)?, Vec::new());
+        let mut expired = if is_verified {
+            files::list_snapshots(directory, &prefix)?
+        } else {
+            retention::list_expired(directory, &prefix, keep).map_err(describe_error)?
+        };
         // The new one stays, also if the clock was set back.
-        for old in all.iter().filter(|it| **it != path).skip(keep as usize - 1) {
+        expired.retain(|it| *it != path);
+        let (newest, mut removed) = (if is_verified { keep - 1 } else { 0 }, Vec::new());
+        for old in expired.iter().skip(newest as usize) {
             files::remove_file(old)?;
             removed.push(old.to_string_lossy());
         }

@@ -4,24 +4,25 @@ use std::sync::Arc;
 
 use super::args::{OutputArgs, RepositoryArgs, RunbookArgs, SnapshotArgs, add_cluster_id};
 use super::keys::KeysArgs;
-use super::reads::{ReadsChoice, choose_reads};
+use super::reads::{choose_reads, keep_reads};
 use super::target::TargetArgs;
 use crate::check::{AddressTest, HealthCheck};
 use crate::context::internal::Context;
 use crate::context::{DataOrigin, Keys};
 use crate::engine::{ExecutionPlan, StepRange};
-use crate::event::{Fanout, Level};
+use crate::event::{Event, Fanout, Level};
+use crate::journal::Armed;
 use crate::model::{CheckStatus, Finding, Mode};
 use crate::operation::RunKind;
 use crate::session::{
     Chain, ChainRun, CommandError, Exit, OpenTarget, Result, RunOptions, RunSession,
-    blocks_new_run, check_no_outage,
+    blocks_new_run, check_no_outage, lock_run_dir,
 };
 use crate::{check, context};
 
 /// Run the preflight checks, or check the health of a cluster on Raft
 ///
-/// It changes nothing. For a cluster on Raft, the first line says whether clients are served. It is healthy if no check fails; with --runbook it gets the checks of that runbook instead.
+/// It changes nothing. For a cluster on Raft, the first line says whether clients are served. It is healthy if no check fails and each entry decrypts, which takes a token and the shares; with --runbook it gets the checks of that runbook instead.
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("repo", |it| it.help("Checkout of the Git repository that Flux or Argo CD reads, to compare it with the release")))]
 #[command(after_help = "\
@@ -48,6 +49,9 @@ pub struct Args {
     #[arg(long, value_name = "RELEASE", conflicts_with = "from_snapshot")]
     #[arg(visible_alias = "source")]
     vault: Option<String>,
+    /// For a cluster on Raft: pass without the keys that decrypt its entries, and start no scratch server for its seal
+    #[arg(long)]
+    skip_entries: bool,
     #[command(flatten)]
     snapshot: SnapshotArgs,
     #[command(flatten)]
@@ -73,12 +77,11 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     let members = runbook.runbook.replicas;
     args.target.judges_set_back = !names_run;
     let opened = args.target.open_with(true, blocks_new_run, Some(members));
-    let (mut target, chain) = opened.await?;
+    let (target, chain) = opened.await?;
     let history = chain.summarize();
     if names_run || history.waiting.is_none() {
         check_no_outage(&target)?;
     }
-    choose_reads(&mut target, &chain, args.runbook.reads(false), members).await?;
     let options = RunOptions {
         snapshot: add_cluster_id(snapshot, (&target, &chain)),
         repository: args.repository.source()?,
@@ -95,8 +98,21 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         let output = args.output.open_in_detail();
         let mut ctx = session.create_context(output.observer());
         ctx.arguments.history = history;
-        return Box::pin(check_health(&args.target, (&session.target, &chain), ctx)).await;
+        return Box::pin(check_health(
+            &args.target,
+            (&session.target, &chain),
+            ctx,
+            args.skip_entries,
+        ))
+        .await;
     }
+    let loss = args
+        .runbook
+        .lose_audit
+        .then(|| (context::LOSE_AUDIT.to_owned(), "yes".to_owned()));
+    session.target.inputs.extend(loss);
+    let wanted = args.runbook.describe_cluster(&runbook);
+    Box::pin(choose_reads(&mut session.target, &chain, wanted)).await?;
     let all = StepRange::default();
     let chosen = args.runbook.choose_route(runbook, &session.target, &all);
     session.runbook = chosen.await?;
@@ -136,12 +152,13 @@ async fn check_health(
     flags: &TargetArgs,
     (first, chain): (&OpenTarget, &Chain),
     ctx: Context,
+    skips_entries: bool,
 ) -> Result<Exit> {
     let failed = |error| describe_error(first, error);
     let replicas = first.count_members(chain).await.map_err(failed)?.max(1);
     let opened = flags.open_with(true, blocks_new_run, Some(replicas));
     let (mut target, chain) = opened.await?;
-    choose_reads(&mut target, &chain, ReadsChoice::Unchanged, replicas).await?;
+    keep_reads(&mut target, &chain).await;
     let ctx = &Context {
         platform: target.platform.clone(),
         replicas,
@@ -155,10 +172,25 @@ async fn check_health(
         command: &|it| target.command(it),
     };
     let mut report = health.run().await.map_err(failed)?;
-    let (findings, next) = (&mut report.findings, &mut report.next);
-    if report.is_served {
-        findings.extend(check_addresses(ctx, &chain, AddressTest::Health).await);
+    let is_skipped = skips_entries && report.lacks_entries();
+    if report.lacks_entries() && !skips_entries {
+        let tested = Box::pin(check_entries(&health, (&target, &chain))).await;
+        report.findings.extend(tested.map_err(failed)?);
+        if report
+            .findings
+            .iter()
+            .any(|it| it.status == CheckStatus::Fail)
+        {
+            let repair = ("to repair it", target.command("repair"));
+            report.next = Vec::from_iter(report.has_damage().then_some(repair));
+        }
     }
+    if report.is_served {
+        let tested = check_addresses(ctx, &chain, AddressTest::Health).await;
+        report.findings.extend(tested);
+    }
+    let is_undecided = report.is_undecided();
+    let (findings, next) = (&report.findings, &mut report.next);
     let (level, counts, exit) = judge(findings);
     let unfinished = chain.find_unfinished();
     if unfinished.is_some_and(ChainRun::is_spent_repair) && exit != Exit::Done && !next.is_empty() {
@@ -181,12 +213,10 @@ async fn check_health(
             target.command("resume"),
         ));
     }
-    let mut failures = findings.iter().filter(|it| it.status == CheckStatus::Fail);
     let verdict = match exit {
+        Exit::Done if is_skipped => "no check fails, but the entries were not checked",
         Exit::Done => "the cluster is healthy",
-        _ if failures.all(|it| it.id == "keys-token") => {
-            "could not check the cluster's health without a valid token"
-        }
+        _ if is_undecided => "could not check the cluster's health",
         _ => "the cluster is not healthy",
     };
     ctx.note(level, format!("{verdict}: {counts}"));
@@ -194,6 +224,28 @@ async fn check_health(
         ctx.note(Level::Info, format!("next, {why}: `{command}`"));
     }
     Ok(exit)
+}
+
+/// Tests the entries that no shares have opened: with auto-unseal, a scratch server gives their keys.
+async fn check_entries(
+    health: &HealthCheck<'_>,
+    (target, chain): (&OpenTarget, &Chain),
+) -> context::internal::Result<Vec<Finding>> {
+    let (ctx, newest) = (health.ctx, chain.runs.last());
+    let has_remote_run = newest.is_some_and(|it| it.newer_copy.is_some() && !it.has_ended());
+    let why = if ctx.auto_seal().is_none() {
+        "they need today's unseal shares, and a snapshot"
+    } else if ctx.find_coming_seal().is_some() {
+        "a change of the seal is unfinished"
+    } else if !has_remote_run && let Ok(_lock) = lock_run_dir(target) {
+        // A target has one scratch server.
+        return health.check_sealed_entries(&Armed::for_backup()).await;
+    } else {
+        "a run may be using the scratch server"
+    };
+    let finding = HealthCheck::describe_untested_entries(&why);
+    ctx.observer.observe(&Event::Check(finding.clone()));
+    Ok(vec![finding])
 }
 
 /// Tests today's addresses, and until its cleanup those that the newest run has recorded.

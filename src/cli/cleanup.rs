@@ -16,8 +16,8 @@ use crate::session::{
 /// run's own copies of data and keys. Your unseal keys stay, and so does the old data directory after a rollback. You can
 /// stop it at any time: the same command continues.
 ///
-/// First it saves `latest.snap`, a snapshot for today's shares or seal. If that fails, the run's own copy stays. No other
-/// command needs a cleanup before it.
+/// First it saves `latest.snap`, and decrypts it with today's shares or seal. A copy with writes that this lacks stays, and
+/// so do the keys for it. No other command needs a cleanup before it.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -36,7 +36,7 @@ pub struct Args {
     /// lost its volume, once a new snapshot of the same cluster is kept
     #[arg(long, conflicts_with = "name")]
     all: bool,
-    /// Keep no snapshot of the cluster, and do not test today's keys
+    /// Keep no snapshot of the cluster, and do not require today's keys
     #[arg(long)]
     no_snapshot: bool,
     /// List what would be removed, and change nothing

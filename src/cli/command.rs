@@ -11,8 +11,9 @@ use super::help::shorten_help;
 use super::target::RELEASE;
 use super::{
     attach, backup, check, cleanup, completions, docs, earlier, history, hosts, interview, join,
-    land, man, migrate_raft, migrate_seal, migrate_vault, rehearse, repair, report, reseed,
-    restore, resume, rollback, rotate_keys, runbook, scale, snapshot, status, upgrade, watch,
+    land, man, migrate_raft, migrate_seal, migrate_vault, refused, rehearse, repair, report,
+    reseed, restore, resume, rollback, rotate_keys, runbook, scale, snapshot, status, upgrade,
+    watch,
 };
 use crate::attach::{can_ask, is_run_process};
 use crate::model::{Reach, Syntax};
@@ -62,9 +63,9 @@ pub(super) const ON_RAFT: [&str; 4] = ["repair", "migrate-seal", "rotate-keys", 
 fn is_useless(command: &str, flag: &str) -> bool {
     let reach = Syntax::find(command).map(|it| it.reach);
     match flag {
-        "max_outage" | "voters" | "values" | "consistent_reads" if ON_RAFT.contains(&command) => {
-            true
-        }
+        "max_outage" | "voters" | "values" if ON_RAFT.contains(&command) => true,
+        "standby_reads" => ON_RAFT.contains(&command) && command != "upgrade",
+        "lose_audit" => !["check", "migrate-raft", "migrate-vault", "restore"].contains(&command),
         "host" => reach != Some(Reach::Hosts),
         "unit" | "container" => reach == Some(Reach::NoHost),
         "platform" => ["join", "migrate-vault", "land"].contains(&command),
@@ -72,6 +73,7 @@ fn is_useless(command: &str, flag: &str) -> bool {
             ["status", "history", "report", "attach", "watch"].contains(&command)
         }
         "max_outage" => ["join", "scale"].contains(&command),
+        "no_rollback" => command == "rehearse" || is_useless(command, "max_outage"),
         "context" | "namespace" | "kubeconfig" | "voters" => command == "join",
         _ => false,
     }
@@ -145,14 +147,29 @@ enum Command {
 
 /// Parses the command line, runs the command and prints its error.
 pub fn main() -> ExitCode {
-    // Neither the help nor the completions have this command.
-    let lock = earlier::Lock::command().name("lock").hide(true);
-    let matches = command_line().subcommand(lock).try_get_matches();
+    let started_at = jiff::Timestamp::now();
+    let code = run_command_line();
+    if code != ExitCode::SUCCESS {
+        refused::record(started_at);
+    }
+    code
+}
+
+/// Returns the command line with the commands that neither the help nor the completions have.
+fn whole_command_line() -> clap::Command {
+    let lock = earlier::Lock::command().name("lock");
+    let transfer = hosts::Transfer::command().name("transfer");
+    command_line().subcommands([lock, transfer].map(|it| it.hide(true)))
+}
+
+fn run_command_line() -> ExitCode {
+    let matches = whole_command_line().try_get_matches();
     let exit = matches.and_then(|matches| {
-        Ok(match matches.subcommand_matches("lock") {
-            Some(lock) => wait_for(earlier::run(earlier::Lock::from_arg_matches(lock)?)),
-            None if hosts::are_named(&matches) => block_on(hosts::run(matches, &command_line())),
-            None => launch(Cli::from_arg_matches(&matches)?.command, &matches),
+        Ok(match matches.subcommand() {
+            Some(("lock", lock)) => wait_for(earlier::run(earlier::Lock::from_arg_matches(lock)?)),
+            Some(("transfer", given)) => hosts::Transfer::from_arg_matches(given)?.run(),
+            _ if hosts::are_named(&matches) => block_on(hosts::run(matches, &command_line())),
+            _ => launch(Cli::from_arg_matches(&matches)?.command, &matches),
         })
     });
     let exit = match exit {
@@ -176,7 +193,7 @@ pub fn main() -> ExitCode {
 /// The tests call it for each command that is printed.
 #[doc(hidden)]
 pub fn check_command_line(words: &[String]) -> std::result::Result<(), clap::Error> {
-    static ROOT: LazyLock<Mutex<clap::Command>> = LazyLock::new(|| command_line().into());
+    static ROOT: LazyLock<Mutex<clap::Command>> = LazyLock::new(|| whole_command_line().into());
     let mut root = ui::lock(&ROOT);
     let matches = root.try_get_matches_from_mut(words)?;
     let refuse = |why: String| clap::Error::raw(clap::error::ErrorKind::ArgumentConflict, why);

@@ -12,7 +12,7 @@ macro_rules! topics {
 }
 
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 46] = topics![
+const TOPICS: [(&str, &str); 48] = topics![
     "whole-way" "guide/whole-way.md",
     "terminal" "guide/at-a-terminal.md",
     "platforms" "platforms.md",
@@ -25,6 +25,8 @@ const TOPICS: [(&str, &str); 46] = topics![
     "gitops" "guide/gitops.md",
     "other-tools" "guide/other-tools.md",
     "rescue" "guide/rescue.md",
+    "damaged-data" "guide/damaged-data.md",
+    "moved-by-hand" "guide/moved-by-hand.md",
     "when-it-stops" "guide/when-it-stops.md",
     "roll-back" "guide/roll-back.md",
     "roll-back-by-hand" "guide/roll-back-by-hand.md",

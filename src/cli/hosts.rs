@@ -3,27 +3,27 @@
 //! Each machine runs its own `baoctl`, with its own journal. This process asks each where it stands, and
 //! makes the calls that `plan` chooses. It keeps nothing, so it can be killed and started again.
 
+mod cipher;
 mod flags;
 mod plan;
 mod request;
 mod ssh;
 mod status;
+mod transfer;
 
 use clap::{ArgMatches, FromArgMatches};
 
 pub(super) use self::flags::list_arguments;
-use self::plan::{Call, CallKind, Decision, MachineState, Observed, may_offer_reads, plan_next};
+use self::plan::{Call, CallKind, Decision, MachineState, Observed, plan_next};
 pub(super) use self::request::HostsRequest;
 use self::request::Verb;
 use self::ssh::{Machine, OwnProgram};
 use self::status::{Run, Status};
+pub(super) use self::transfer::Transfer;
 use super::keys::KeysArgs;
 use super::migrate_seal::read_seal;
-use super::reads::offer_reads;
-use crate::attach::can_ask;
 use crate::bao::CliToken;
 use crate::context::Keys;
-use crate::platform::standbys::CONSISTENT_READS;
 use crate::session::{CommandError, Exit, OrExit, Result};
 use crate::ui;
 
@@ -46,8 +46,9 @@ pub(super) async fn run(matches: ArgMatches, root: &clap::Command) -> Result<Exi
         Some((_, given)) => read_keys(given).await?,
         None => None,
     };
+    request.refused = super::refused::find_on_machines(&request.machines);
     let caller = request.to_caller();
-    let machines: Vec<Machine> = request
+    let mut machines: Vec<Machine> = request
         .machines
         .iter()
         .map(|it| Machine::new(it, &caller))
@@ -58,15 +59,16 @@ pub(super) async fn run(matches: ArgMatches, root: &clap::Command) -> Result<Exi
         Ok(false) => MachineState::Off(machine.describe_no_connection()),
         Err(error) => MachineState::Failed(error),
     };
-    let states = machines.iter().map(meet).collect();
+    let states: Vec<MachineState> = machines.iter().map(meet).collect();
+    let operation = name_operation(&request, &states);
+    for machine in &mut machines {
+        machine.set_operation(operation.clone());
+    }
     drop(program);
     let mut seen = vec![Observed {
         exit: Exit::Done,
         states,
     }];
-    if can_ask() && may_offer_reads(&request, &seen[0].states) && offer_reads().await? {
-        request.flags.add(CONSISTENT_READS);
-    }
     loop {
         let now = seen.len() - 1;
         match plan_next(&request, &seen) {
@@ -82,7 +84,7 @@ pub(super) async fn run(matches: ArgMatches, root: &clap::Command) -> Result<Exi
                     machine.send_snapshot(file)?;
                 }
                 if let Some((at, file)) = &call.token_file
-                    && let Some(token) = machines[*at].read_token(file)
+                    && let Some(token) = machines[*at].read_token(file)?
                 {
                     keys.get_or_insert_with(|| Keys::of_shares(Vec::new()))
                         .token = token;
@@ -103,6 +105,20 @@ pub(super) async fn run(matches: ArgMatches, root: &clap::Command) -> Result<Exi
                 return Ok(exit);
             }
         }
+    }
+}
+
+/// Returns the id for new runs: that of the unfinished operation which the command continues, or a new one.
+fn name_operation(request: &HostsRequest<'_>, states: &[MachineState]) -> Option<String> {
+    let runs = states.iter().filter_map(|state| match state {
+        MachineState::Answers(answer) => answer.run.as_ref(),
+        _ => None,
+    });
+    let is_continued =
+        |it: &&Run| !it.finished && (it.command == request.command || request.verb == Verb::Resume);
+    match runs.filter(is_continued).max_by_key(|it| it.rank()) {
+        Some(run) => run.operation.clone(),
+        None => Some(uuid::Uuid::now_v7().to_string()),
     }
 }
 

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::args::check_readable;
 use super::keys::is_stream;
+use crate::context::last_copy::name_run_snapshots;
 use crate::context::{CONVERTED_DIRECTORY, KEPT_INPUT};
 use crate::files::hash_file;
 use crate::session::{CommandError, Exit, Result};
@@ -14,6 +15,34 @@ use crate::ui::{self, Progress};
 /// Opens an input, and says which part of it is read.
 pub(super) fn open_input(path: &Path, preference: Preference) -> storage::Result<Input> {
     Input::open(path, preference).inspect(print_notes)
+}
+
+/// Opens the data that a server would serve: of a migrated volume, the Raft store.
+///
+/// Only `old_files` opens a data directory that a migration has left, or that has a store beside it.
+pub(super) fn open_current(path: &Path, old_files: bool) -> Result<storage::Result<Input>> {
+    if old_files {
+        return Ok(Input::open(path, Preference::DataDirectory));
+    }
+    let input = Input::open(path, Preference::Store);
+    let Ok(Input::Data(copy)) = &input else {
+        return Ok(input.inspect(print_notes));
+    };
+    let (why, next) = if copy.is_locked {
+        let why =
+            "its data directory has the migration lock, so it lacks each write since the migration";
+        (why, "the same command with a snapshot, or the Raft volume")
+    } else if copy.has_store {
+        let why = "it has a data directory and a Raft store, and nothing marks one as outdated";
+        (why, "the same command with its file vault.db")
+    } else {
+        return Ok(input);
+    };
+    Err(
+        CommandError::new(Exit::Usage, format!("{}: {why}", path.display()))
+            .hint(next)
+            .hint("the same command with --old-files    # reads the data directory"),
+    )
 }
 
 pub(super) fn print_notes(input: &Input) {
@@ -55,8 +84,10 @@ pub(super) fn prepare_restore(
     } else {
         Exit::Preflight
     };
+    // The next run moves such a file, and a cleanup removes it.
+    let is_of_run = name_run_snapshots().any(|it| path == run_dir.join(it));
     let kept = match open_input(path, preference).map_err(|it| refuse_input(exit, it))? {
-        Input::Snapshot(_) if !is_stream(path) => Ok(path.to_owned()),
+        Input::Snapshot(_) if !is_stream(path) && !is_of_run => Ok(path.to_owned()),
         Input::Snapshot(found) if found.is_converted => found.save(&out).map(|()| out),
         Input::Snapshot(found) => keep_snapshot(&found, run_dir),
         Input::Data(copy) => convert(&copy, &out, run_dir).map(|()| out),

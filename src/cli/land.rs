@@ -34,8 +34,10 @@ const STILL_IN_GIT: &str =
 /// After `upgrade`, `migrate-seal` or `rotate-keys` it commits only their change: the image tag, the seal, or the encrypted
 /// unseal Secret.
 ///
+/// If the commit has hazards, it exits with 5, and the pull request is a draft.
+///
 /// Once it is merged, pull and repeat the command. It compares the release in Git with the one that runs, lets Flux or
-/// Argo CD manage the release again, and watches until they have applied Git.
+/// Argo CD manage the release again, and watches until they have applied Git. Then it tests the addresses of clients.
 ///
 /// After a rollback it does the same with the commit that undoes the change. It exits with 5 until that is merged, unless
 /// it shows or publishes the commit.
@@ -90,8 +92,8 @@ pub struct Args {
 
 pub(super) async fn run(mut args: Args) -> Result<Exit> {
     args.run.target.choice.purpose = Purpose::Land;
-    if land_in_git(&args).await? {
-        return Ok(Exit::Done);
+    if let Some(exit) = land_in_git(&args).await? {
+        return Ok(exit);
     }
     let command = RunCommand::Land(args.watch);
     let path = absolute("--repo", Some(&args.repo))?;
@@ -106,8 +108,8 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     args.run.reopen(command, options).await
 }
 
-/// Changes the repository. Returns false if it has everything, and the cluster is next.
-async fn land_in_git(args: &Args) -> Result<bool> {
+/// Changes the repository. Returns `None` if it has everything, and the cluster is next.
+async fn land_in_git(args: &Args) -> Result<Option<Exit>> {
     let is_harmless = args.network_only || args.dry_run;
     let state = find_run(args)?;
     let has_moved = |it: &State| it.ended_at().is_some() || it.has_started_landing();
@@ -141,9 +143,11 @@ async fn land_in_git(args: &Args) -> Result<bool> {
     let mut plan = GitPlan {
         update,
         tried: state.as_ref().and_then(fact),
-        reads: state
-            .as_ref()
-            .and_then(|it| ConsistentReads::find(&it.header()?.inputs)),
+        reads: match state.as_ref().and_then(State::header) {
+            Some(header) => ConsistentReads::find(&header.inputs),
+            // A dry run before the migration shows what that does by default.
+            None => Some(ConsistentReads::default()),
+        },
         chart: args.render_chart.clone(),
         network_only: args.network_only,
         ..GitPlan::new(args.repo.clone(), release)
@@ -152,10 +156,10 @@ async fn land_in_git(args: &Args) -> Result<bool> {
     if let Some(run) = run.filter(|_| is_undone) {
         if let Some((change, branch)) = prepare_return(args, plan.clone(), run).await? {
             drop(shown);
-            return publish_return(args, &change, branch).map(|()| true);
+            return publish_return(args, &change, branch).map(Some);
         }
         if !args.dry_run {
-            return Ok(false);
+            return Ok(None);
         }
     }
     let mut doubt = None;
@@ -179,15 +183,25 @@ async fn land_in_git(args: &Args) -> Result<bool> {
             change.describe_empty()
         };
         print_change(args, &change, result, "")?;
-        return Ok(is_harmless || args.run.target.context.is_none());
+        let has_ended = is_harmless || args.run.target.context.is_none();
+        return Ok(has_ended.then_some(Exit::Done));
     }
     if args.dry_run {
         print_change(args, &change, "dry run: nothing was changed", "")?;
-        return Ok(true);
+        return Ok(Some(Exit::Done));
     }
     let branch = plan.name_branch(&change, run);
-    publish(args, &change, branch).await?;
-    Ok(true)
+    publish(args, &change, branch).await.map(Some)
+}
+
+/// Prints a change that is committed. A script must not go on to merge one with hazards.
+fn print_commit(args: &Args, change: &Change, result: &str, next: &str) -> Result<Exit> {
+    print_change(args, change, result, next)?;
+    Ok(if change.has_hazards() {
+        Exit::Preflight
+    } else {
+        Exit::Done
+    })
 }
 
 /// Reads the release as it runs. A dry run needs no cluster, and gets a note instead.
@@ -239,14 +253,15 @@ async fn prepare_return(args: &Args, plan: GitPlan, run: Uuid) -> Result<Option<
 }
 
 /// Commits that undo unless the rollback has, and publishes it as the flags say.
-fn publish_return(args: &Args, change: &Change, mut branch: Branch) -> Result<()> {
+fn publish_return(args: &Args, change: &Change, mut branch: Branch) -> Result<Exit> {
     if args.dry_run {
-        return print_change(args, change, "dry run: nothing was changed", "");
+        print_change(args, change, "dry run: nothing was changed", "")?;
+        return Ok(Exit::Done);
     }
     (branch.push, branch.pull_request) = (args.push, args.pull_request);
     let commit = || gitops::commit(&args.repo, change, &branch).or_exit(Exit::Failed, &[]);
     if args.push || args.pull_request {
-        return print_change(args, change, &commit()?, &describe_merge(change));
+        return print_commit(args, change, &commit()?, &describe_merge(change));
     }
     if !gitops::has_branch(&args.repo, &branch.name).or_exit(Exit::Usage, &[])? {
         commit()?;
@@ -264,7 +279,7 @@ fn publish_return(args: &Args, change: &Change, mut branch: Branch) -> Result<()
 }
 
 /// Commits the change to its branch, and publishes that as the flags say.
-async fn publish(args: &Args, change: &Change, mut branch: Branch) -> Result<()> {
+async fn publish(args: &Args, change: &Change, mut branch: Branch) -> Result<Exit> {
     branch.push = args.push;
     branch.pull_request = args.pull_request;
     if !args.network_only
@@ -283,11 +298,11 @@ async fn publish(args: &Args, change: &Change, mut branch: Branch) -> Result<()>
     } else {
         &describe_merge(change)
     };
-    print_change(args, change, &result, next)
+    print_commit(args, change, &result, next)
 }
 
 /// Refuses to commit the change of a run that has not ended.
-fn refuse_unfinished(is_update: bool) -> Result<bool> {
+fn refuse_unfinished(is_update: bool) -> Result<Option<Exit>> {
     let dry_run = "the same command with --dry-run    # shows the change";
     if is_update {
         let why = "the last run of this release has not ended, so Git must not get its change";

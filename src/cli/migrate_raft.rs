@@ -48,6 +48,10 @@ pub struct Args {
     /// Continue with the run's own backup alone, although Velero or a driver with VolumeSnapshots could make another
     #[arg(long)]
     accept_single_backup: bool,
+    /// If a data directory and its copy by `bao operator migrate` differ: continue without the writes of this one, which is kept
+    #[arg(long, value_name = "STORAGE", value_parser = ["file", "pebbledb", "raft"])]
+    #[arg(conflicts_with = "source")]
+    lose_writes_of: Option<String>,
     /// Move this release, which is on PostgreSQL, to the empty release that --release names
     #[arg(long, value_name = "RELEASE")]
     #[arg(conflicts_with_all = ["repo", "from_snapshot", "lose_data", "sops_file"])]
@@ -72,5 +76,6 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     };
     let kind = args.source.as_ref().map_or(kind, |_| RunKind::Vault);
     args.start.target.vault = args.source;
+    args.start.arguments.given_up_storage = args.lose_writes_of;
     args.start.start(kind, options).await
 }

@@ -22,6 +22,7 @@ mod migrate_raft;
 mod migrate_seal;
 mod migrate_vault;
 mod reads;
+mod refused;
 mod rehearse;
 mod repair;
 mod report;

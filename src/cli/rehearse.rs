@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 
-use super::args::{OutputArgs, RunbookArgs, SnapshotArgs, StepArgs};
+use super::args::{OutputArgs, RunbookArgs, SnapshotArgs, StepArgs, absolute};
 use super::input::check_input;
-use super::keys::KeysArgs;
+use super::keys::{KeysArgs, is_stream};
 use super::reads::choose_reads;
 use crate::attach::Host;
 use crate::bao::{CliToken, Keys};
@@ -17,8 +17,7 @@ use crate::model::{Mode, StorageKind, quote};
 use crate::operation::{self, OldData};
 use crate::platform::Error;
 use crate::platform::local::{
-    CreateOptions, LocalPlatform, Protection, SampleOptions, find_bao, keep_keys, make_source,
-    start_on_copy,
+    CreateOptions, LocalPlatform, Protection, SampleOptions, find_bao, make_source, start_on_copy,
 };
 use crate::platform::prelude::*;
 use crate::runbook::Loaded;
@@ -173,7 +172,9 @@ async fn rehearse(
                 ("the members are empty", format!("restore {file}"))
             }
         };
-        let message = format!("{is_ready}; next: `baoctl {command} --work-dir {dir}`");
+        let keys = args.keys.flag_to_repeat().map(|it| format!(" {it}"));
+        let keys = keys.unwrap_or_default();
+        let message = format!("{is_ready}; next: `baoctl {command} --work-dir {dir}{keys}`");
         host.note(Level::Info, message);
         return Ok(Exit::Done);
     }
@@ -181,8 +182,8 @@ async fn rehearse(
         std::fs::write(platform.run_dir().join(KEEP), "")?;
     }
     let mut target = OpenTarget::local(Arc::new(platform), None);
-    let (choice, members) = (args.runbook.reads(false), runbook.runbook.replicas);
-    choose_reads(&mut target, &Chain::default(), choice, members).await?;
+    let wanted = args.runbook.describe_cluster(&runbook);
+    Box::pin(choose_reads(&mut target, &Chain::default(), wanted)).await?;
     let mut range = args.steps.range();
     if args.seal.is_some()
         && range.until.is_none()
@@ -193,15 +194,21 @@ async fn rehearse(
         range.until = Some("test-keys".to_owned());
     }
     let runbook = args.runbook.choose_route(runbook, &target, &range).await?;
+    let keys_file = absolute("--keys-file", args.keys.lasting_file())?;
     let options = RunOptions {
         range,
         max_outage: args.steps.max_outage,
         snapshot: args.snapshot.source_in(target.platform.run_dir())?,
-        cli_token: keys.and_then(|_| CliToken::find()),
+        cli_token: keys.as_ref().and_then(|_| CliToken::find()),
+        // The work directory gets no copy of the keys.
+        keys: keys.filter(|_| keys_file.is_none()),
+        keys_file,
+        keys_flag: args.keys.flag_to_repeat(),
         // The servers are the rehearsal's own.
         lose_data: operation::of(&runbook.runbook).profile().old_data == OldData::Abandoned,
         ..RunOptions::default()
     };
+    options.show_in_commands();
     let session = RunSession::start(target, runbook, Mode::Rehearsal, options).await?;
     Ok(session.run(host).await)
 }
@@ -343,11 +350,13 @@ async fn create_source(
         }
         if let Some(file) = &args.seal {
             let text = files::read_text(file).map_err(files::file_error("read", file))?;
-            let set = platform.set_seal(&text);
+            let is_real = keys.is_some() && !file.starts_with("/dev") && !is_stream(file);
+            let lasting = file.canonicalize().ok().filter(|_| is_real);
+            let set = platform.set_seal(&text, lasting);
             set.map_err(|why| Error::Refused(format!("{}: {why}", file.display())))?;
         }
-        if let Some(keys) = keys {
-            keep_keys(&platform, keys).await?;
+        if keys.is_some() {
+            platform.prepare_for_copy(args.keys.lasting_file()).await?;
             return Ok(((), "nothing runs yet".to_owned()));
         }
         let options = SampleOptions {

@@ -67,6 +67,9 @@ pub struct Args {
     /// Restore the snapshot without its damaged entries
     #[arg(long)]
     lose_entries: bool,
+    /// Restore the snapshot although an earlier run has a copy with newer writes. That copy stays as `given-up-…`
+    #[arg(long, conflicts_with = "overwrite")]
+    lose_writes: bool,
     /// Make a root token with the shares or recovery keys, and keep it in this new private file [default: make one only if
     /// yours does not fit the snapshot, and revoke it at the end]
     #[arg(long, value_name = "FILE")]
@@ -87,6 +90,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
             .await?;
         return args.start.start(RunKind::Overwrite, options).await;
     }
+    args.start.arguments.loses_writes = args.lose_writes;
     args.start.arguments.loses_entries = args.lose_entries;
     args.start.arguments.token_out = args
         .token_out
@@ -133,6 +137,8 @@ pub(super) fn check_token_file(given: &Path) -> Result<PathBuf> {
         "baoctl prints no token".to_owned()
     } else if path.symlink_metadata().is_ok() {
         "it exists, and baoctl replaces no file".to_owned()
+    } else if let Some(why) = crate::files::explain_tracked(&path) {
+        why
     } else if let Err(error) = tempfile::tempfile_in(crate::files::directory_of(&path)) {
         error.to_string()
     } else {

@@ -50,6 +50,7 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
     let options = RunOptions {
         range: args.steps.range(),
         max_outage: args.steps.max_outage,
+        no_rollback: args.steps.no_rollback,
         snapshot: find_snapshot(args.from_snapshot.as_deref(), None)?,
         lose_data: args.lose_data,
         sops_file: absolute("--sops-file", args.sops_file.as_deref())?,

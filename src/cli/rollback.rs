@@ -13,12 +13,13 @@ use crate::session::{Exit, Result, RunCommand, RunOptions};
 
 /// Undo the newest run: return to the old storage, members, seal or version
 ///
-/// It works after every step until `baoctl cleanup`. The old storage or version lacks what clients
+/// It works until `baoctl cleanup`; `baoctl history` says for which runs. The old storage or version lacks what clients
 /// wrote since: --keep-writes takes that along to the old storage, --export and --lose-writes do
 /// not. Raft files are moved aside and kept. You can stop a rollback at any time: the same command
 /// continues it.
 ///
-/// A repeated command never goes further back: name an earlier run, once the later ones are undone.
+/// A repeated command never goes further back: name an earlier run, once the later ones are undone. After a refused
+/// command it changes nothing, unless you name a run.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:

@@ -15,6 +15,7 @@ use crate::engine::StepRange;
 use crate::journal::State;
 use crate::model::Mode;
 use crate::operation::RunKind;
+use crate::platform::standbys::{CONSISTENT_READS, STANDBY_READS};
 use crate::session::{
     CleanupOptions, CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunOptions,
     RunSession, blocks_new_run, check_range, keep_target_inputs, show_error,
@@ -86,10 +87,14 @@ impl StartArgs {
             let why = format!("`baoctl {command}` has no outage that --max-outage could limit");
             return Exit::Usage.refuse(why, "the same command without it");
         }
-        if self.runbook.consistent_reads {
-            let why = format!(
-                "`baoctl {command}` keeps the reads as they are: leave out --consistent-reads"
-            );
+        let gives_up = self.runbook.standby_reads && command != RunKind::Upgrade.command();
+        if self.runbook.consistent_reads || gives_up {
+            let flag = if gives_up {
+                STANDBY_READS
+            } else {
+                CONSISTENT_READS
+            };
+            let why = format!("`baoctl {command}` keeps the reads as they are: leave out --{flag}");
             return Exit::Usage.refuse(why, "baoctl docs consistent-reads");
         }
         let (target, chain) = Box::pin(self.target.open_with(true, blocks_new_run, None)).await?;
@@ -104,7 +109,7 @@ impl StartArgs {
 
     /// Starts a run with options that depend on the target.
     pub(super) async fn start_with(
-        self,
+        mut self,
         kind: RunKind,
         own: impl FnOnce(&OpenTarget) -> Result<RunOptions>,
     ) -> Result<Exit> {
@@ -129,11 +134,14 @@ impl StartArgs {
             keep_target_inputs(&mut target.inputs);
         }
         let has_own_flags = self.arguments != RunArguments::default();
+        self.arguments.allows_standby_reads = self.runbook.standby_reads;
+        self.arguments.loses_audit = self.runbook.lose_audit;
         self.arguments.write(&mut target.inputs);
         let mut runbook = self.runbook.choose_route(runbook, &target, &range).await?;
         let mut own = own(&target)?;
         own.range = range;
         own.max_outage = self.steps.max_outage;
+        own.no_rollback = self.steps.no_rollback;
         own.snapshot = add_cluster_id(own.snapshot, (&target, &chain));
         // The run refuses to start beside an unfinished one, whatever the answers are.
         let is_free = chain.find_unfinished().is_none();
@@ -143,13 +151,13 @@ impl StartArgs {
             KeysNeed::None
         };
         let options = self.run.options(&target, own, need).await?;
-        let may_offer = is_free && self.run.may_offer();
-        if may_offer {
+        if is_free && self.run.may_offer() {
             let asked = ask_route(runbook, (&self.runbook, &target), &options.range, &options);
             runbook = Box::pin(asked).await?;
         }
         if !ON_RAFT.contains(&command.name) && kind != RunKind::Overwrite {
-            choose_reads(&mut target, &chain, self.runbook.reads(may_offer), members).await?;
+            let wanted = self.runbook.describe_cluster(&runbook);
+            Box::pin(choose_reads(&mut target, &chain, wanted)).await?;
         }
         print_command();
         let is_plain = !has_own_flags && named.is_none() && options.range == StepRange::default();

@@ -12,7 +12,7 @@ use serde_json::json;
 
 pub(super) use self::open::read_seal_key;
 use self::open::{AccessArgs, SourceArgs};
-use super::input::{open_input, print_notes, refuse_input};
+use super::input::{open_current, open_input, print_notes, refuse_input};
 use crate::model::quote;
 use crate::session::{CommandError, Exit, OrExit, Result};
 use crate::storage::input::{Input, Preference};
@@ -90,7 +90,7 @@ pub(super) fn run(args: &Args) -> Result<Exit> {
         } => convert(directory, out, graft.as_deref()),
         Command::Diff { a, b, json, keys } => match keys.to_source(a).zip(keys.to_source(b)) {
             Some((a, b)) => diff_secrets(a, b, *json),
-            None => diff(a, b, *json),
+            None => diff([a, b], keys.old_files, *json),
         },
         Command::List(args) => secrets::list(args.clone()),
         Command::Get(args) => secrets::get(args.clone()),
@@ -176,7 +176,7 @@ fn convert(directory: &Path, out: &Path, graft: Option<&Path>) -> Result<Exit> {
         raft_tls,
         ..ConvertOptions::new(ReadOptions::new(SourceState::Sealed), scratch)
     };
-    let input = Input::open_in(directory, Preference::DataDirectory, scratch)?;
+    let input = Input::open_in(directory, Preference::Store, scratch)?;
     print_notes(&input);
     let title = "convert the data directory";
     let (made, root) = match &input {
@@ -247,10 +247,10 @@ impl DigestSource for Side<'_> {
 
 /// Opens the digests of a snapshot or a data directory. Those of a directory are read into `list`.
 fn open_digests<'a>(
-    path: &Path,
+    (path, input): (&Path, storage::Result<Input>),
     list: &'a mut DigestList,
 ) -> storage::Result<Box<dyn DigestSource + 'a>> {
-    let copy = match open_input(path, Preference::DataDirectory)? {
+    let copy = match input? {
         Input::Snapshot(found) => return Ok(Box::new(SnapshotDigests(found.read()?))),
         Input::Data(copy) => copy,
     };
@@ -265,17 +265,19 @@ fn open_digests<'a>(
     Ok(Box::new(list.digests()))
 }
 
-fn diff(a: &Path, b: &Path, as_json: bool) -> Result<Exit> {
+fn diff([a, b]: [&Path; 2], old_files: bool, as_json: bool) -> Result<Exit> {
     let (mut left, mut right) = (DigestList::default(), DigestList::default());
     let unreadable = |path: &Path, error| {
         let why = format!("cannot read {}: {error}", path.display());
         CommandError::new(Exit::Usage, why)
     };
     let mut left = Side {
-        digests: open_digests(a, &mut left).map_err(|error| unreadable(a, error))?,
+        digests: open_digests((a, open_current(a, old_files)?), &mut left)
+            .map_err(|error| unreadable(a, error))?,
         has_failed: false,
     };
-    let mut right = open_digests(b, &mut right).map_err(|error| unreadable(b, error))?;
+    let mut right = open_digests((b, open_current(b, old_files)?), &mut right)
+        .map_err(|error| unreadable(b, error))?;
     let found = storage::diff_entries(&mut left, right.as_mut());
     let found = found.map_err(|error| unreadable(if left.has_failed { a } else { b }, error))?;
     Ok(print_diff(&found, a, b, as_json))

@@ -16,7 +16,7 @@ use crate::context::{
 use crate::engine::{ExecutionPlan, fact};
 use crate::journal::{self, State};
 use crate::model::{Mode, StorageKind};
-use crate::platform::standbys::forwards_reads;
+use crate::platform::standbys::{drops_setting, forwards_reads};
 use crate::platform::{FoundStore, kubernetes};
 use crate::runbook::Loaded;
 use crate::session::{
@@ -55,7 +55,7 @@ struct Status {
     locked_by: Option<String>,
     members: Vec<MemberStatus>,
     /// The Services that lead to no member while the cluster is temporary.
-    closed_services: Vec<String>,
+    closed_services: std::result::Result<Vec<String>, String>,
     /// True if the first member ended because its version has no file storage.
     lacks_file_storage: bool,
     /// Stores on the first volume that no server uses.
@@ -111,7 +111,7 @@ async fn judge_source(
     target: &OpenTarget,
     run: Option<&State>,
     members: &[MemberStatus],
-    closed_services: &[String],
+    closed_services: &std::result::Result<Vec<String>, String>,
 ) -> (bool, String) {
     let others = match &target.source {
         Some(source) => observe_members(source.as_ref()).await,
@@ -188,7 +188,15 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
             }
         };
         let (is_served, verdict) = match situation {
-            Some(situation) => (situation.is_served, situation.verdict),
+            Some(situation) => {
+                let leader = members
+                    .iter()
+                    .find(|it| situation.is_served && it.is_active());
+                match leader.and_then(|it| describe_cut_off(it, &closed_services)) {
+                    Some(verdict) => (false, verdict),
+                    None => (situation.is_served, situation.verdict),
+                }
+            }
             None => judge_source(&target, state.as_ref(), &members, &closed_services).await,
         };
         let repair = chain.selected().and_then(|it| chain.find_repair_in(it));
@@ -259,7 +267,8 @@ fn measure_outage(state: &State, status: &Status) -> Option<(f64, Option<f64>)> 
         return Some((state.outage_seconds()?, least));
     };
     let least = least.filter(|_| {
-        find_serving(state, &status.members).is_some() && status.closed_services.is_empty()
+        find_serving(state, &status.members).is_some()
+            && status.closed_services.as_ref().is_ok_and(Vec::is_empty)
     });
     Some((lasted.as_secs_f64(), least))
 }
@@ -432,7 +441,9 @@ async fn print_json(target: &OpenTarget, status: &Status) {
             "runbook": header.runbook.name,
             "command": crate::operation::of_run(state).profile().command.name,
             "arguments": super::hosts::list_arguments(state),
+            "operation": header.inputs.get(crate::session::OPERATION),
             "finished": state.ended_at().is_some(),
+            "ended_at": state.ended_at(),
             "rolling_back": state.is_rolling_back(),
             "blocks_new_run": blocks_new_run(state),
             "diagnosis": fact::<Diagnosis>(state).or(status.inner_diagnosis.clone()),
@@ -449,6 +460,8 @@ async fn print_json(target: &OpenTarget, status: &Status) {
         json!({"member": it.member, "process": it.process, "role": it.role, "seal_status": it.seal_status})
     });
     let consistent_reads = forwards_reads(target.platform.as_ref()).await.ok();
+    let release = target.platform.release().await;
+    let is_ignored = release.is_ok_and(|it| drops_setting(target.platform.as_ref(), &it.version));
     let address = target.platform.cluster_address();
     ui::print_json(&json!({
         "version": 1,
@@ -462,6 +475,7 @@ async fn print_json(target: &OpenTarget, status: &Status) {
         "locked_by": status.locked_by,
         "members": members.collect::<Vec<_>>(),
         "consistent_reads": consistent_reads,
+        "ignores_consistent_reads": is_ignored,
         "cluster_address": address.as_ref().ok(),
         "cluster_address_error": address.as_ref().err().map(ToString::to_string),
     }));

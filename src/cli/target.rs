@@ -5,7 +5,7 @@ mod runs;
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 
 use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
@@ -170,6 +170,15 @@ impl TargetArgs {
         Ok((self.run_dir()?, self.cluster_flags()?))
     }
 
+    /// Returns the run directory, if the target has one. Local servers are not opened for it.
+    pub(super) fn locate_runs(&self) -> Option<PathBuf> {
+        if self.kind() == PlatformKind::Local {
+            let work_dir = self.work_dir.as_deref();
+            return Some(work_dir.unwrap_or(Path::new(DEFAULT_LOCAL)).join("run"));
+        }
+        self.find_run_dir().ok().map(|it| it.0)
+    }
+
     /// Opens the target. With `observe_only` nothing is created there, not even a helper pod.
     ///
     /// Omitted flags are as they were when a run started that must end before another one. A refused
@@ -254,6 +263,7 @@ impl TargetArgs {
                 .hint(flags.command("rehearse --source-only"))
                 .hint("baoctl check --context NAME --namespace NAME    # a release on Kubernetes")
         })?;
+        self.announce_rehearsal(&platform);
         let journal = self.journal.as_deref();
         let flags = TargetFlags::local(platform.work_dir(), journal);
         let chain = self.read_chain(platform.run_dir(), Vec::new(), voters.is_some(), &flags)?;
@@ -261,6 +271,16 @@ impl TargetArgs {
         let mut target = OpenTarget::local(Arc::new(platform), journal);
         chain.selected_journal().clone_into(&mut target.journal);
         Ok((target, chain))
+    }
+
+    /// Says first that the servers are a rehearsal, if they could be taken for a real cluster.
+    fn announce_rehearsal(&self, platform: &LocalPlatform) {
+        static SAID: Once = Once::new();
+        if platform.has_copy() || self.work_dir.is_none() && self.platform.is_none() {
+            let directory = platform.work_dir().display();
+            let line = format!("this is the rehearsal in {directory}, and no real cluster");
+            SAID.call_once(|| crate::ui::print_note(&line));
+        }
     }
 
     async fn open_cluster(
@@ -475,7 +495,7 @@ pub(super) fn cluster_error(error: &platform::Error, next: Vec<String>) -> Comma
 }
 
 /// Returns a name as one part of a path. Context names of some clouds have slashes and colons.
-fn path_part(name: &str) -> String {
+pub(super) fn path_part(name: &str) -> String {
     let is_plain = |it: char| it.is_ascii_alphanumeric() || "._-".contains(it);
     name.replace(|it| !is_plain(it), "_")
 }

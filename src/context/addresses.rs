@@ -46,6 +46,12 @@ impl TestedAddresses {
         self.0.iter().filter(|it| it.1.status != CheckStatus::Pass)
     }
 
+    /// Returns the finding of an address whose clients are not served.
+    pub(crate) fn find_failure(&self) -> Option<&Finding> {
+        let mut all = self.0.iter().map(|it| &it.1);
+        all.find(|it| it.status == CheckStatus::Fail)
+    }
+
     /// Names the addresses that have passed, or all others; `None` if there are none.
     pub(crate) fn join_names(&self, has_passed: bool) -> Option<String> {
         let all = self.0.iter();

@@ -8,6 +8,7 @@ use uuid::Uuid;
 
 use crate::journal::State;
 use crate::platform::Schedule;
+use crate::platform::standbys::STANDBY_READS;
 
 /// The input with the image of `upgrade --image`.
 pub(crate) const IMAGE: &str = "image";
@@ -17,6 +18,10 @@ pub(crate) const GONE: &str = "gone";
 pub(crate) const FROM_BACKUP: &str = "from-backup";
 pub(crate) const LOSE_WRITES: &str = "lose-writes";
 pub(crate) const LOSE_ENTRIES: &str = "lose-entries";
+/// The input with the storage of `migrate-raft --lose-writes-of`.
+pub(crate) const LOSE_WRITES_OF: &str = "lose-writes-of";
+/// The input of `--lose-audit`.
+pub(crate) const LOSE_AUDIT: &str = "lose-audit";
 /// The input with the file of `--token-out`.
 pub(crate) const TOKEN_OUT: &str = "token-out";
 /// The input of `restore --overwrite`.
@@ -26,6 +31,7 @@ const HISTORY: &str = "earlier-runs";
 
 /// The options of a run beyond the released `RunOptions`. The journal has them among its inputs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of its own")]
 pub(crate) struct RunArguments {
     /// The image of the new version.
     pub(crate) image: Option<String>,
@@ -37,6 +43,12 @@ pub(crate) struct RunArguments {
     pub(crate) loses_writes: bool,
     /// True if the operator gives up its damaged entries.
     pub(crate) loses_entries: bool,
+    /// True if the operator gives up the audit devices of the source.
+    pub(crate) loses_audit: bool,
+    /// True if the operator lets standbys answer reads with old values.
+    pub(crate) allows_standby_reads: bool,
+    /// The storage whose writes do not count, if a data directory and its copy differ.
+    pub(crate) given_up_storage: Option<String>,
     /// The file that gets a new root token of the restored cluster.
     pub(crate) token_out: Option<PathBuf>,
     /// Set for `restore --overwrite`: `yes`, or on a further machine the run of the first one.
@@ -87,6 +99,9 @@ impl RunArguments {
             backup: inputs.get(FROM_BACKUP).map(PathBuf::from),
             loses_writes: inputs.contains_key(LOSE_WRITES),
             loses_entries: inputs.contains_key(LOSE_ENTRIES),
+            loses_audit: inputs.contains_key(LOSE_AUDIT),
+            allows_standby_reads: inputs.contains_key(STANDBY_READS),
+            given_up_storage: inputs.get(LOSE_WRITES_OF).cloned(),
             token_out: inputs.get(TOKEN_OUT).map(PathBuf::from),
             overwrite: inputs.get(OVERWRITE).cloned(),
             schedule: inputs
@@ -109,6 +124,7 @@ impl RunArguments {
         let yes = |is_given: bool| is_given.then(|| "yes".to_owned());
         for (name, value) in [
             (IMAGE, self.image),
+            (LOSE_WRITES_OF, self.given_up_storage),
             (OVERWRITE, self.overwrite),
             (
                 SCHEDULE,
@@ -119,6 +135,8 @@ impl RunArguments {
             (TOKEN_OUT, self.token_out.map(|it| it.display().to_string())),
             (LOSE_WRITES, yes(self.loses_writes)),
             (LOSE_ENTRIES, yes(self.loses_entries)),
+            (LOSE_AUDIT, yes(self.loses_audit)),
+            (STANDBY_READS, yes(self.allows_standby_reads)),
             (
                 HISTORY,
                 has_history.then(|| serde_json::json!(self.history).to_string()),

@@ -6,11 +6,24 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::internal::Result;
-use crate::files::{EARLIER_RUNS, read_if_exists, write_private};
+use super::last_copy::{find_newer_file, list_run_directories};
+use crate::files::{read_if_exists, write_private};
 use crate::platform::{Platform, Repairs};
 use crate::storage::raft_store::CLUSTER;
 use crate::storage::{SnapshotReader, StoreLabel};
 
+/// The snapshot from before the first change of a run.
+pub(crate) const BACKUP_SNAPSHOT: &str = "backup.snap";
+/// The snapshot from right before a new version leads.
+pub(crate) const RETURN_POINT: &str = "before-upgrade.snap";
+/// The store of each member, as a repair has found it.
+pub(crate) const MEMBER_STORES: [&str; 5] = [
+    "member-0.snap",
+    "member-1.snap",
+    "member-2.snap",
+    "member-3.snap",
+    "member-4.snap",
+];
 /// The file in the target's run directory that lists what `baoctl backup` has saved.
 const RECORD: &str = "backups.json";
 /// The number of snapshots in that list.
@@ -70,15 +83,15 @@ impl KnownBackup {
         Some(recorded.chain(scheduled).filter_map(add_time).max()?.1)
     }
 
+    /// Returns the file with the newest data, for members that have none: a run may have saved it.
+    pub(crate) fn find_best(platform: &dyn Platform) -> Option<PathBuf> {
+        let backup = Self::find_newest(platform);
+        find_newer_file(platform.run_dir(), backup.as_deref()).or(backup)
+    }
+
     /// Lists the recorded snapshots of a target, and those with these names that its runs have saved.
     pub(crate) fn list(run_dir: &Path, names: &[&str]) -> Vec<Self> {
-        let earlier = std::fs::read_dir(run_dir.join(EARLIER_RUNS))
-            .into_iter()
-            .flatten();
-        let directories = earlier
-            .flatten()
-            .map(|it| it.path())
-            .chain([run_dir.to_owned()]);
+        let directories = list_run_directories(run_dir).into_iter();
         let files = directories.flat_map(|it| names.iter().map(move |name| it.join(name)));
         files
             .filter_map(|it| Self::read(&it))

@@ -39,13 +39,17 @@ impl ConsulPrefix {
     }
 }
 
-/// The table with the source's entries in PostgreSQL.
+/// The run refuses a copy of PostgreSQL that lacks a row.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct PostgresTable(pub(crate) String);
+pub(crate) struct CountedRows {}
+
+/// The table with the source's entries in PostgreSQL, in a journal without [`CountedRows`].
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct PostgresTable(String);
 
 impl PostgresTable {
     /// Returns the query that counts the rows which a whole copy has.
-    pub(crate) fn format_count(&self) -> String {
+    fn format_count(&self) -> String {
         let table = self.0.replace('"', "\"\"");
         format!(
             "SELECT count(1) FROM \"{table}\" WHERE concat(path, key) NOT IN ('/core/lock', '/core/migration')"
@@ -56,7 +60,8 @@ impl PostgresTable {
 /// Says how to drop the tables, once they are known to hold nothing that the copy lacks.
 fn describe_drop(state: &State) -> String {
     let drop = "`DROP TABLE` its `table` and `ha_table`";
-    let Some(copy) = fact::<SealedCopy>(state) else {
+    let is_counted = fact::<CountedRows>(state).is_some();
+    let Some(copy) = fact::<SealedCopy>(state).filter(|_| !is_counted) else {
         return drop.to_owned();
     };
     let table = fact(state).unwrap_or(PostgresTable("TABLE".to_owned()));

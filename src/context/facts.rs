@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::addresses::{TestedAddresses, UsedAddresses};
-use super::external::{ConsulPrefix, ExternalStorage, PostgresTable, StorageLock};
+use super::external::{ConsulPrefix, CountedRows, ExternalStorage, PostgresTable, StorageLock};
 use super::internal::{Error, Result};
 use super::{
     Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, CheckedContents, ChosenStore,
@@ -75,6 +75,7 @@ facts! {
     ExternalStorage: "external-storage" from "preflight",
     ConsulPrefix: "consul-prefix" from "preflight",
     PostgresTable: "postgres-table" from "preflight",
+    CountedRows: "counted-rows" from "preflight",
     LeftBehind: "left-behind" from "preflight",
     StorageLock: "storage-lock" from "write-migration-lock",
     AwaitedPromotion: "awaited-promotion" from "await-voters",

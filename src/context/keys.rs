@@ -90,7 +90,7 @@ impl Keys {
             Some(given?.token)
         } else {
             let secret = ctx.platform.secret(SecretName::Unseal).await?;
-            secret.and_then(|mut it| it.remove(ROOT_TOKEN))
+            secret.as_ref().map(Self::read_token)
         };
         let (shares, token) = (Vec::new(), token.unwrap_or_default());
         Ok(Self { shares, token })

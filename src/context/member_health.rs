@@ -6,7 +6,7 @@ use secrecy::SecretString;
 
 use super::Readiness;
 use super::internal::{Context, Error, Result};
-use crate::bao::{self, Node};
+use crate::bao::Node;
 
 /// Time for a new leader to learn who is up. Until then it calls all others unhealthy.
 const ELECTION: Duration = Duration::from_secs(15);
@@ -58,9 +58,7 @@ pub async fn observe_member_health(
 pub(crate) async fn ask_quorum(node: &dyn Node, token: &SecretString) -> Option<bool> {
     match node.raft_configuration(token).await {
         Ok(peers) => Some(peers.servers.iter().any(|it| it.leader)),
-        Err(bao::Error::Redirected { .. }) => None,
-        Err(error) if matches!(error.status(), Some(400 | 403)) => None,
-        Err(_) => Some(false),
+        Err(error) => error.is_failure_of_server().then_some(false),
     }
 }
 

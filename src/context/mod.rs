@@ -11,9 +11,11 @@ mod error;
 mod estimate;
 mod external;
 mod facts;
+mod hand_copy;
 pub(crate) mod interrupt;
 mod kept_writes;
 mod keys;
+pub(crate) mod last_copy;
 mod made_token;
 mod member_health;
 mod members;
@@ -40,18 +42,19 @@ mod unseals;
 
 pub(crate) use addresses::{TestedAddresses, UsedAddresses};
 pub(crate) use arguments::{
-    FROM_BACKUP, GONE, IMAGE, LOSE_ENTRIES, LOSE_WRITES, OVERWRITE, RunArguments, RunHistory,
-    TOKEN_OUT, WaitingRun,
+    FROM_BACKUP, GONE, IMAGE, LOSE_AUDIT, LOSE_ENTRIES, LOSE_WRITES, LOSE_WRITES_OF, OVERWRITE,
+    RunArguments, RunHistory, TOKEN_OUT, WaitingRun,
 };
 pub(crate) use auto_seal::{AutoSeal, AwaitedPromotion};
-pub(crate) use backups::KnownBackup;
+pub(crate) use backups::{BACKUP_SNAPSHOT, KnownBackup, MEMBER_STORES, RETURN_POINT};
 pub use cluster_address::ClusterAddress;
 pub(crate) use configuration::read_namespaces_with;
 pub(crate) use contents::CheckedContents;
 pub(crate) use error::{bail, ensure};
 pub use estimate::{EstimateBuilder, SLEEP, Timings};
-pub(crate) use external::{ConsulPrefix, ExternalStorage, PostgresTable, StorageLock};
+pub(crate) use external::{ConsulPrefix, CountedRows, ExternalStorage, StorageLock};
 pub use facts::*;
+pub(crate) use hand_copy::{HandCopy, hash_as_files};
 pub(crate) use interrupt::CTRL_C;
 pub(crate) use interrupt::Interrupt;
 pub use keys::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};

@@ -40,6 +40,19 @@ pub async fn remove_own_lock(ctx: &Context, armed: &Armed) -> Result<()> {
     }
 }
 
+/// True if the source has the migration lock of any run, which shows that its data has moved.
+pub(crate) async fn has_lock_of_run(ctx: &Context) -> Result<bool> {
+    let lock = ctx.platform.read_entry(&ctx.first()?, KEY).await?;
+    Ok(lock.is_some_and(|it| !data_dir::is_foreign_lock(&it)))
+}
+
+/// True if the source is known to have the lock of `bao operator migrate`, which has not finished.
+pub(crate) async fn has_foreign_lock(ctx: &Context) -> bool {
+    let Ok(first) = ctx.first() else { return false };
+    let lock = ctx.platform.read_entry(&first, KEY).await;
+    lock.is_ok_and(|it| it.is_some_and(|it| data_dir::is_foreign_lock(&it)))
+}
+
 /// True if the first member has a data directory on which a server would start.
 pub(crate) async fn has_unlocked_data(ctx: &Context) -> Result<bool> {
     let (platform, first) = (&ctx.platform, ctx.first()?);

@@ -13,6 +13,10 @@ pub(crate) enum Remedy {
     ByHandOrRollBack,
     /// The run cannot succeed any more, and the source still has all data.
     RollBack,
+    /// The stores have writes that the run does not know of.
+    KeepWrites,
+    /// The cluster has to serve all its data first, and `baoctl check` says how.
+    Serve,
     /// Keys are missing, or are not those of the data.
     OtherKeys,
     /// A server has refused the shares.
@@ -49,6 +53,10 @@ impl Remedy {
         let hint = match self {
             Self::RollBack => {
                 "Nothing is lost: `baoctl rollback` returns to the old storage with its current data. Then start a new run"
+            }
+            Self::KeepWrites => {
+                "To serve clients, start and unseal the members. To end this run with those writes, roll it back with \
+                 --keep-writes or --export FILE"
             }
             Self::RepairAgain => "Roll this run back, which loses no write, and repair again",
             _ => return why,

@@ -87,6 +87,8 @@ pub(crate) struct StoreDetails {
     pub(crate) unreplayed_index: Option<u64>,
     /// The entries that do not decrypt. A cluster can continue without them.
     pub(crate) damaged: Vec<String>,
+    /// With auto-unseal, the digests of those entries: a later reading needs no scratch server.
+    pub(crate) damage_digests: Vec<String>,
     /// The version that its member starts with.
     pub(crate) next_version: String,
     /// The file of `--from-backup`, if it stands in for a store.

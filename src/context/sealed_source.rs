@@ -15,6 +15,7 @@ use zeroize::Zeroizing;
 use super::configuration::NamespaceRow;
 use super::internal::{Context, Error, Result};
 use super::{Configuration, Keys, Namespace};
+use crate::bao::Mount;
 use crate::platform::config::SHAMIR;
 use crate::storage::barrier::{Barrier, BarrierError, KEYRING, UNSEAL_KEYS};
 use crate::storage::{AUDIT_TABLES, SourceState, StorageError, data_dir};
@@ -156,6 +157,15 @@ impl SealedData {
         Ok(rows.into_keys().collect())
     }
 
+    /// Returns the UUID of each row of a table, also of those with the same path.
+    pub(crate) async fn list_uuids(&self, key: &str) -> Result<Vec<String>> {
+        let Some(table) = self.read(key).await? else {
+            return Ok(Vec::new());
+        };
+        let rows = decode_rows::<Mount>(&table).ok_or_else(|| unknown(key))?;
+        Ok(rows.into_iter().map(|it| it.row.uuid).collect())
+    }
+
     /// Reads the child namespaces that these keys name, except those with a seal of their own.
     async fn read_namespaces(&self, keys: &[String]) -> Result<BTreeMap<String, Namespace>> {
         let (mut found, mut ahead) = (BTreeMap::new(), vec![CHILDREN.to_owned()]);
@@ -253,17 +263,22 @@ struct Row<T> {
     row: T,
 }
 
-/// Decodes the rows of a table by path: JSON, usually compressed with gzip behind a `G`
-/// (`jsonutil.EncodeJSONAndCompress` of the server).
+/// Decodes the rows of a table by path.
 pub fn decode_table<T: DeserializeOwned>(table: &[u8]) -> Option<BTreeMap<String, T>> {
+    let rows = decode_rows(table)?.into_iter();
+    Some(rows.map(|it| (it.path, it.row)).collect())
+}
+
+/// Decodes a table: JSON, usually compressed with gzip behind a `G`
+/// (`jsonutil.EncodeJSONAndCompress` of the server).
+fn decode_rows<T: DeserializeOwned>(table: &[u8]) -> Option<Vec<Row<T>>> {
     let mut json = Vec::new();
     match table.split_first()? {
         (b'G', packed) => drop(GzDecoder::new(packed).read_to_end(&mut json).ok()?),
         _ => json.extend_from_slice(table),
     }
     let table: Table<T> = serde_json::from_slice(&json).ok()?;
-    let rows = table.entries.into_iter().flatten();
-    Some(rows.map(|it| (it.path, it.row)).collect())
+    Some(table.entries.unwrap_or_default())
 }
 
 #[cfg(test)]

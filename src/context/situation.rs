@@ -151,6 +151,11 @@ impl Situation {
         faults.map(|it| it.name.as_str()).collect()
     }
 
+    /// True if no leader was seen, but a member that cannot be asked may be one.
+    pub(crate) fn may_be_served(&self) -> bool {
+        !self.is_served && self.faults.iter().any(|it| it.problem.is_unknown())
+    }
+
     /// True if only a snapshot can have the data.
     pub(crate) const fn has_lost_all_data(&self) -> bool {
         self.restore.is_some()
@@ -251,6 +256,9 @@ impl Situation {
                     .filter(is_cause)
                     .map(Fault::to_string)
                     .join("; ");
+                if self.may_be_served() {
+                    return format!("cannot tell whether clients are served: {causes}");
+                }
                 let state = if has_lost_quorum && survey.set_back.is_none() {
                     "the quorum is lost"
                 } else {

@@ -1,5 +1,6 @@
 //! What can be seen of a cluster on Raft, as plain data. `None` is what could not be seen.
 
+mod last_words;
 mod observe;
 mod set_back;
 
@@ -75,7 +76,7 @@ pub(crate) struct MemberSurvey {
     pub(crate) follows: Option<bool>,
     pub(crate) has_raft_files: Option<bool>,
     pub(crate) store: Option<StoreLabel>,
-    /// True if its store does not open, by its file or by its server's log.
+    /// True if its store does not open, by its file, or where that is out of reach by its server's log.
     pub(crate) has_damaged_store: bool,
     pub(crate) free_bytes: Option<u64>,
     /// The connections from its machine to the cluster port of each other peer.
@@ -90,6 +91,11 @@ pub(crate) enum ProcessState {
     Down,
     /// It runs, and gave this error instead of an answer.
     Silent(String),
+    /// It runs, and may well serve: what has failed is the question.
+    Unknown {
+        error: String,
+        cure: String,
+    },
     Empty,
     Sealed,
     /// It is unsealed, and has this address as that of the last leader.

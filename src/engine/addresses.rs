@@ -1,35 +1,47 @@
 //! The test of the clients' addresses, with which each operation and each rollback ends.
 
-use super::internal::{Engine, Result};
+use super::execution_plan::StepAction;
+use super::internal::{Engine, Error, Result};
 use crate::action::Evidence;
 use crate::check::{AddressTest, test_addresses};
 use crate::context::internal::Context;
 use crate::context::{self, Fact, TestedAddresses, UsedAddresses};
 use crate::journal::Record;
-use crate::model::CheckStatus;
+use crate::model::Finding;
 use crate::operation::Service;
 
 impl Engine<'_> {
-    /// Records the end of the run. A route that leads nowhere keeps a migration from ending.
+    /// Records the end of the run. Clients whose address leads nowhere keep a migration or a repair from ending.
     pub(super) async fn finish_run(&self) -> Result<()> {
         let is_operation = self.plan.operation().profile().changes_members();
         if !is_operation || self.state().has_ended_before() {
             return self.record(Record::Finished);
         }
         let tested = test_recorded(&self.observing_context()).await;
-        let failed = tested.0.iter().find(|it| it.1.status == CheckStatus::Fail);
-        let guard = self
-            .plan
-            .actions()
-            .find(|it| it.kind == "check-guard-rails");
-        if let Some(((_, failed), guard)) = failed.zip(guard) {
-            let why = format!(
-                "{}. The data has moved: correct that, then resume",
-                failed.message
-            );
-            return Err(guard.failed(context::internal::Error::refused(why)));
+        let mut all = self.plan.actions();
+        let guard = all.find(|it| ["check-guard-rails", "rejoin-members"].contains(&it.kind));
+        if let Some((failed, guard)) = tested.find_failure().zip(guard) {
+            return Err(refuse(
+                guard,
+                failed,
+                "The members have the data: correct that, then resume",
+            ));
         }
         self.record_with(Record::Finished, &tested)
+    }
+
+    /// Fails if the release, as Git has made it, leaves the clients of an address without a server.
+    pub(super) async fn test_landed_addresses(&self, landing: &StepAction) -> Result<()> {
+        let mut ctx = self.observing_context();
+        if ctx.state.is_rolling_back() {
+            ctx = ctx.of_source();
+        }
+        let unused = UsedAddresses::default();
+        let tested = Box::pin(test_addresses(&ctx, &unused, AddressTest::AfterChange)).await;
+        let next = "Correct that, then repeat the command";
+        tested
+            .find_failure()
+            .map_or(Ok(()), |it| Err(refuse(landing, it, next)))
     }
 
     /// Returns the addresses that have to serve after a rollback that begins now.
@@ -63,6 +75,11 @@ impl Engine<'_> {
     pub(super) fn record_with(&self, record: Record, fact: &impl Fact) -> Result<()> {
         self.append_record(record, &Evidence::default().with(fact).facts)
     }
+}
+
+fn refuse(action: &StepAction, failed: &Finding, next: &str) -> Error {
+    let why = format!("{} ({}). {next}", failed.message, failed.hint);
+    action.failed(context::internal::Error::refused(why))
 }
 
 async fn test_recorded(ctx: &Context) -> TestedAddresses {

@@ -4,8 +4,8 @@ use super::RunOutcome;
 use super::execution_plan::{ExecutionPlan, Step, number_actions};
 use super::internal::{Engine, Error, Result};
 use crate::action::cleanup::{
-    CheckNewCluster, KeepSnapshot, RemoveDataCopies, RemoveEarlierCopies, RemoveLeftovers,
-    RemoveMovedRaftFiles, RemoveSourceData,
+    CheckNewCluster, KeepLastCopies, KeepSnapshot, RemoveDataCopies, RemoveEarlierCopies,
+    RemoveLeftovers, RemoveMovedRaftFiles, RemoveSourceData,
 };
 use crate::action::internal::{Action, ActionSpec};
 use crate::action::{DeleteRetiredKeys, Observation, RemoveKept};
@@ -19,6 +19,7 @@ pub(crate) struct CleanupScope {
     pub(crate) keeps_data: bool,
     /// `None` if the run has left no cluster.
     pub(crate) snapshot: Option<KeepSnapshot>,
+    pub(crate) last_copies: KeepLastCopies,
     pub(crate) secrets: RunSecrets,
     /// True if another run may need what the platform counts as leftovers.
     pub(crate) keeps_leftovers: bool,
@@ -40,6 +41,7 @@ impl ExecutionPlan {
         Self::cleanup_of(CleanupScope {
             keeps_data,
             snapshot: Some(KeepSnapshot::default()),
+            last_copies: KeepLastCopies::new([].into(), !keeps_data, None),
             secrets: RunSecrets::Own,
             keeps_leftovers: false,
             earlier_copies: None,
@@ -56,6 +58,7 @@ impl ExecutionPlan {
         if let Some(snapshot) = scope.snapshot {
             add(KEEP_SNAPSHOT, Box::new(snapshot));
         }
+        add("keep-last-copies", Box::new(scope.last_copies));
         if !scope.keeps_data {
             add("remove-source-data", Box::new(RemoveSourceData));
         }

@@ -169,9 +169,7 @@ impl Engine<'_> {
                 ANSWER_LIMIT.as_secs() / 60,
                 HOPELESS_LIMIT.as_secs()
             ),
-            None if self.is_unattended_on_host() => {
-                "if the server cannot start on Raft, or something else starts the source".to_owned()
-            }
+            None if self.operator.wants_rollback_on_failure() => "if it fails".to_owned(),
             None => return None,
         };
         Some(format!(

@@ -76,6 +76,10 @@ impl Engine<'_> {
             }
             self.record(end)?;
         }
+        // The sync may have moved clients or routes to another Service.
+        if let (Some(action), None) = (self.plan.actions().last(), self.interrupt.raised(1)) {
+            self.test_landed_addresses(action).await?;
+        }
         Ok(RunOutcome::Landed)
     }
 

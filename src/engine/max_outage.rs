@@ -1,4 +1,4 @@
-//! `--max-outage`: a run that exceeds it rolls itself back.
+//! A run rolls itself back if its outage exceeds `--max-outage`, or fails with no person to ask.
 //!
 //! It does so only as long as no client can have written to the new cluster.
 
@@ -10,7 +10,7 @@ use super::error::HOPELESS_LIMIT;
 use super::execution_plan::{ExecutionPlan, Step, StepAction, StepRange};
 use super::internal::{Engine, Error, Result};
 use super::{RollbackOptions, RunOutcome};
-use crate::context::{AttachTime, Timings, fact};
+use crate::context::{AttachTime, Remedy, Timings, fact};
 use crate::event::{Confirmation, Level, OutageEstimate};
 use crate::journal::State;
 use crate::model::Impact;
@@ -112,7 +112,16 @@ impl Engine<'_> {
             overrun: Some(why.to_string()),
             ..RollbackOptions::default()
         };
-        self.retry_rollback(&options).await?;
+        match self.retry_rollback(&options).await {
+            // It has not started, so the cause of the failure is still what the operator needs.
+            Err(error @ (Error::WouldLoseWrites { .. } | Error::CannotRollBack { .. }))
+                if !self.state().is_rolling_back() =>
+            {
+                self.note(Level::Warn, format!("the run does not roll back: {error}"));
+                return Err(why);
+            }
+            end => end?,
+        }
         Err(match why {
             Error::OutageTooLong { budget, .. } => Error::OutageTooLong { budget, back: true },
             why => why,
@@ -152,18 +161,21 @@ impl Engine<'_> {
     fn must_roll_back(&self, why: &Error) -> bool {
         match why {
             Error::OutageTooLong { .. } | Error::NoAnswer { .. } => true,
-            Error::Action { .. } | Error::EffectMissing { .. } | Error::CopyUnavailable { .. } => {
+            Error::Action { .. }
+            | Error::EffectMissing { .. }
+            | Error::CopyUnavailable { .. }
+            | Error::Conflict {
+                remedy: Remedy::RollBack,
+                ..
+            } => {
+                // Shares that do not fit would not unseal the source either.
+                let has_shares = !matches!(why.remedy(), Remedy::OtherKeys | Remedy::OtherShares);
                 let is_agreed = self.state().max_outage().is_some()
-                    || why.remedy().is_hopeless() && self.is_unattended_on_host();
+                    || has_shares && self.operator.wants_rollback_on_failure();
                 is_agreed && self.can_roll_back_unasked()
             }
             _ => false,
         }
-    }
-
-    /// True if there is no person to ask, and the run stops a source that nothing else starts.
-    pub(super) fn is_unattended_on_host(&self) -> bool {
-        !self.operator.can_wait() && self.ctx.platform.stops_sealed_source()
     }
 
     /// True when this error leaves clients without a server, and a person may decide what to do.

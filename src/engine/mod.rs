@@ -21,6 +21,7 @@ mod rollback;
 mod run;
 mod undo;
 mod verify_keys;
+mod withdraw;
 
 pub use crate::context::{fact, interrupt::Interrupt};
 pub use crate::operation::{had_no_clients, has_joined, has_other_cluster};

@@ -139,6 +139,8 @@ pub(super) enum IntentKind {
     Apply(BTreeMap<String, Value>),
     /// To undo an action.
     Undo,
+    /// To undo an action for this reason, and do it again later.
+    Withdraw(String),
 }
 
 impl Engine<'_> {
@@ -205,7 +207,7 @@ impl Engine<'_> {
         let Some(journal) = &self.journal else {
             return Err(action.conflict("a dry run cannot act".to_owned()));
         };
-        let is_undo = matches!(intent, IntentKind::Undo);
+        let is_undo = !matches!(intent, IntentKind::Apply(_));
         let has_effect = is_undo || action.impact > Impact::Read;
         let replicator = self.replicator.as_ref().filter(|_| has_effect);
         let failed = |error: JournalCopyError| {
@@ -228,6 +230,7 @@ impl Engine<'_> {
                     journal.intend(step, index, kind, calls, facts, serves_clients)?
                 }
                 IntentKind::Undo => journal.intend_undo(step, index, kind, calls)?,
+                IntentKind::Withdraw(why) => journal.intend_withdrawal(action.id(), calls, why)?,
             }
         };
         self.notify_replicator();

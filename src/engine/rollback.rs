@@ -9,7 +9,7 @@ use super::internal::{Engine, Error, Result};
 use super::undo::Undo;
 use crate::action::internal::lost_writes;
 use crate::action::{
-    credentials, last_writes, mounts, new_cluster, previous_release, rollback_trial,
+    credentials, last_writes, mounts, new_cluster, previous_release, rollback_trial, served_store,
 };
 use crate::context::internal::Context;
 use crate::context::{self, DATA_ACTIONS, Timings, fact};
@@ -188,6 +188,10 @@ impl Engine<'_> {
         let known = known.filter(|it| *it != LostWrites::kept());
         let why = match &known {
             Some(loss) => Some(loss.why.clone()),
+            // A process that rolls back by itself has watched the stores, unless it has resumed the run.
+            None if options.overrun.is_some() && !self.state().was_done_earlier("preflight") => {
+                self.find_seen_writes().await?
+            }
             None => self.find_client_writes().await?,
         };
         let Some(why) = why else {
@@ -261,8 +265,16 @@ impl Engine<'_> {
 
     /// Returns why clients may have written to the new cluster, if they may.
     ///
-    /// The journal knows what this run did. The servers show what others did meanwhile.
+    /// The stores show that also if the journal is an older copy, and no member runs.
     pub(super) async fn find_client_writes(&self) -> Result<Option<String>> {
+        Ok(match self.find_seen_writes().await? {
+            None => served_store::find_unrecorded_writes(&self.observing_context()).await,
+            seen => seen,
+        })
+    }
+
+    /// The same by the journal, which knows what this run did, and by the servers that run.
+    async fn find_seen_writes(&self) -> Result<Option<String>> {
         if self.state().may_have_client_writes() {
             let why = "the run has opened the new cluster to clients";
             return Ok(Some(why.to_owned()));

@@ -78,7 +78,11 @@ impl Engine<'_> {
                 Err(Error::Interrupted { .. }) if self.interrupt.take_rollback() => {
                     self.undo_run(&RollbackOptions::default()).await
                 }
-                end => end,
+                end @ Err(Error::TakenOver { .. } | Error::Diverged { .. }) => end,
+                end => {
+                    Box::pin(self.withdraw_before_stop()).await;
+                    end
+                }
             }
         }))
         .await
@@ -89,7 +93,8 @@ impl Engine<'_> {
             return Err(Error::RollingBack);
         }
         let range = self.check_requirements().await?;
-        let mut next = *range.start();
+        let repeated = Box::pin(self.withdraw_outdated()).await?;
+        let mut next = repeated.map_or(*range.start(), |it| it.min(*range.start()));
         // A dry run observes until an action would have changed something.
         let mut is_observing = true;
         while next <= *range.end() {

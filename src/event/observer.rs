@@ -89,6 +89,11 @@ pub trait Operator: Send + Sync {
     fn can_wait(&self) -> bool {
         false
     }
+
+    /// True if a failure in the outage rolls the run back at once, because no person can decide.
+    fn wants_rollback_on_failure(&self) -> bool {
+        false
+    }
 }
 
 /// Approves everything: for a rehearsal on its own servers.

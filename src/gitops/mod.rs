@@ -216,9 +216,14 @@ impl Change {
         })
     }
 
+    /// True if there is a change, and its merge may do harm.
+    pub(crate) const fn has_hazards(&self) -> bool {
+        !self.hazards.is_empty() && !self.is_empty()
+    }
+
     /// Ends a result with the `next` step, or else with the number of open hazards.
     pub(crate) fn add_verdict(&self, result: &str, next: &str) -> String {
-        if self.hazards.is_empty() || self.is_empty() {
+        if !self.has_hazards() {
             return format!("{result}{next}");
         }
         let hazards = crate::model::counted(self.hazards.len(), "open hazard");

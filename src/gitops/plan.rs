@@ -18,7 +18,7 @@ pub(crate) struct GitPlan {
     pub(crate) update: Option<Update>,
     /// What the run has repaired for its members.
     pub(crate) tried: Option<TriedTarget>,
-    /// The changes of `--consistent-reads`.
+    /// The changes for consistent reads; `None` if standbys answer reads.
     pub(crate) reads: Option<ConsistentReads>,
     /// The server's chart, to render the changed values with.
     pub(crate) chart: Option<String>,

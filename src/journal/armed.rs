@@ -24,7 +24,7 @@ impl Armed {
     }
 
     /// Creates the token for `baoctl backup`, which is no run: it only writes its own objects, and
-    /// may repeat each write. The same test checks who calls it.
+    /// may repeat each write. `check` starts the same scratch server. The same test checks who calls it.
     pub(crate) const fn for_backup() -> Self {
         Self { sequence: 0 }
     }

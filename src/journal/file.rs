@@ -161,6 +161,17 @@ impl Journal {
         Ok(Armed::by_record(seq))
     }
 
+    /// Records that an action is about to be undone, outside of a rollback.
+    pub(crate) fn intend_withdrawal(
+        &mut self,
+        action: ActionId,
+        calls: Vec<String>,
+        why: String,
+    ) -> Result<Armed> {
+        let seq = self.append(Record::Withdrawing { action, calls, why })?;
+        Ok(Armed::by_record(seq))
+    }
+
     /// Records the consent to a trial outside of any action, which changes only a scratch node.
     pub(crate) fn intend_trial(
         &mut self,

@@ -221,6 +221,24 @@ pub enum Record {
         /// Why.
         why: String,
     },
+    /// An action is about to be undone, to run again later. Its result and facts are dropped.
+    Withdrawing {
+        /// The action.
+        #[serde(flatten)]
+        action: ActionId,
+        /// The calls it is about to make.
+        calls: Vec<String>,
+        /// Why.
+        why: String,
+    },
+    /// An action is undone: the run stands as if it had never acted.
+    Withdrawn {
+        /// The action.
+        #[serde(flatten)]
+        action: ActionId,
+        /// Its effect, in words.
+        summary: String,
+    },
     /// A process of the run failed, with what it printed last.
     Stopped(Failure),
     /// The last step is done.

@@ -86,7 +86,7 @@ impl Operation for Repair {
 }
 
 /// Lists the files in which the data from before the run stays.
-pub(super) fn list_given_up(state: &State) -> Vec<String> {
+pub(super) fn list_given_up_files(state: &State) -> Vec<String> {
     let mut lines = Vec::new();
     let GivenUpFiles(files) = fact(state).unwrap_or_default();
     lines.extend(files.iter().map(|it| match it.rsplit_once('.') {
@@ -95,6 +95,12 @@ pub(super) fn list_given_up(state: &State) -> Vec<String> {
             ),
             _ => format!("the Raft log that was given up in {it}, until you remove it"),
         }));
+    lines
+}
+
+/// The same, with the Raft files that were moved aside.
+pub(super) fn list_given_up(state: &State) -> Vec<String> {
+    let mut lines = list_given_up_files(state);
     lines.push(
         "Raft files that were moved aside on their volumes, until `baoctl cleanup` removes them"
             .to_owned(),

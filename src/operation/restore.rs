@@ -58,6 +58,7 @@ impl Operation for Restore {
         let mut tasks = fact::<CheckedContents>(state)
             .unwrap_or_default()
             .list_tasks();
+        tasks.extend(super::repair::list_given_up_files(state));
         tasks.extend(fact::<EndedToken>(state).map(|it| it.0));
         tasks
     }

@@ -25,6 +25,8 @@ pub(crate) enum AddressRole {
     Standbys,
     /// Certain members. It comes and goes with them, so no run records it.
     Members,
+    /// Any member: it was taken from a source. But something has sent it back there.
+    Lost,
 }
 
 /// A server behind an address.

@@ -11,6 +11,8 @@ use crate::storage::SourceState;
 
 /// The directory of the last copy, in the work directory of the script.
 pub(super) const FILES: &str = "files";
+/// The file beside it with the result of the last count.
+pub(super) const ROWS: &str = "rows";
 /// The forms in which database drivers repeat a connection string in their errors.
 const CREDENTIALS: &str = r"cannot parse `.*|[^\s/]*:\S*@|(?i:password|token)=\S+";
 
@@ -23,6 +25,37 @@ pub(super) enum StorageTask {
     Lock,
     /// Removes the migration lock.
     Unlock,
+    /// Counts the rows of a table in PostgreSQL, and changes nothing.
+    CountRows,
+}
+
+/// The entries in a table of PostgreSQL, as the database itself counts them.
+#[derive(Debug, PartialEq, Eq)]
+pub struct RowCount {
+    /// The number of rows, without the locks that no copy has.
+    pub(crate) rows: u64,
+    /// The keys of the first rows that the server may not list.
+    pub(crate) doubtful: Vec<String>,
+}
+
+impl RowCount {
+    /// Reads the output of [`StorageTask::CountRows`].
+    pub(super) fn parse(output: &[u8]) -> Result<Self> {
+        let decode = |name| Some(String::from_utf8_lossy(&hex::decode(name).ok()?).into_owned());
+        let output = String::from_utf8_lossy(output);
+        let parse = || {
+            let line = output.lines().find_map(|it| it.strip_prefix("rows="))?;
+            let (rows, names) = line.split_once(':')?;
+            Some(Self {
+                rows: rows.parse().ok()?,
+                doubtful: names
+                    .split_terminator(',')
+                    .map(decode)
+                    .collect::<Option<_>>()?,
+            })
+        };
+        parse().ok_or_else(|| Error::Refused("the count of the rows has no result".to_owned()))
+    }
 }
 
 impl StorageTask {
@@ -38,6 +71,7 @@ impl StorageTask {
             Self::Copy(SourceState::Sealed) => "copy_locked",
             Self::Lock => "lock",
             Self::Unlock => "unlock",
+            Self::CountRows => "count_rows",
         };
         let body = Object::parse(config)?;
         let storage = find_storage(&body)?;
@@ -54,11 +88,16 @@ impl StorageTask {
             .collect();
         let [stanza, narrow] =
             [options, narrow].map(|it| format!("storage_source {:?} {{\n{it}}}", storage.kind()));
-        let [stanza, narrow, program, work] =
-            [&stanza, &narrow, program, work].map(crate::model::quote);
+        let [url, table] =
+            ["connection_url", "table"].map(|it| storage.object.text(it).unwrap_or(""));
+        let table = table.replace('"', "\"\"");
+        let [stanza, narrow, program, work, url, table] =
+            [&stanza, &narrow, program, work, url, &table].map(crate::model::quote);
         // A shell starts no part of a block that has not arrived whole.
         Ok(Zeroizing::new(format!(
-            "{{\ntask={task} program={program} work={work} config={stanza} narrow={narrow}\n{}}} </dev/null 2>&1\n",
+            "{{\ntask={task} program={program} work={work} config={stanza} narrow={narrow}\n\
+             url={url} table={table}\n{}{}}} </dev/null 2>&1\n",
+            include_str!("count_rows.sh"),
             include_str!("external.sh")
         )))
     }
@@ -83,7 +122,7 @@ pub(super) fn check_output(output: &[u8], place: &str) -> Result<()> {
     let hidden = hidden.unwrap_or_default();
     let mut lines = hidden.lines().map(str::trim).filter(|it| *it != "waiting");
     Err(Error::Refused(format!(
-        "`operator migrate` failed on the source's storage, in {place}: {} See `baoctl docs other-storages`",
+        "the work on the source's storage failed, in {place}: {} See `baoctl docs other-storages`",
         lines.join(" ")
     )))
 }
@@ -117,6 +156,17 @@ mod tests {
                 "{error}"
             );
         }
+    }
+
+    #[test]
+    fn count_has_the_rows_and_the_decoded_names() {
+        let found = RowCount::parse(b"waiting\nrows=7:615c622f63,64\ndone\n").unwrap();
+        assert_eq!(
+            (found.rows, found.doubtful.join(" ")),
+            (7, r"a\b/c d".to_owned())
+        );
+        assert!(RowCount::parse(b"rows=7:\n").unwrap().doubtful.is_empty());
+        assert!(RowCount::parse(b"done\n").is_err());
     }
 
     #[test]

@@ -18,6 +18,7 @@ mod pebbledb;
 mod release;
 mod released;
 mod repairs;
+pub(crate) mod retention;
 mod rollback;
 pub(crate) mod schedule;
 mod scratch;

@@ -35,9 +35,19 @@ pub trait Network: Send + Sync {
     async fn ask_through(&self, _service: &str, _port: i32, _from: &str) -> Result<()> {
         Err(super::refused!("this platform has no Services"))
     }
-    /// Names each Ingress and route that leads to a Service.
+    /// Names what depends on a Service: routes, workloads with its address, and clients outside.
     #[doc(hidden)]
-    async fn list_routes_to(&self, _service: &str) -> Result<Vec<String>> {
+    async fn list_users_of(&self, _service: &str) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+    /// Lists the members that have to restart before the leader's Service can find the leader.
+    #[doc(hidden)]
+    async fn list_unregistered(&self) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+    /// Lets the Services that were taken from a source lead to the members again. Returns their names.
+    #[doc(hidden)]
+    async fn retake_services(&self, _: &Armed) -> Result<Vec<String>> {
         Ok(Vec::new())
     }
     /// Lets the members' Services refuse connections, but for those that followers need.

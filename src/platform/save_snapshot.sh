@@ -1,11 +1,14 @@
 # shellcheck shell=sh disable=SC2154
-# Saves a Raft snapshot in DIRECTORY, verifies its checksums, and keeps the newest KEEP of PREFIX.
+# Saves a Raft snapshot in DIRECTORY, verifies its checksums, and removes expired ones of PREFIX.
 # The arguments are those of the login. HOME is private and in memory: it gets the token.
 # No variable has braces, which Flux would replace.
 set -eu
 umask 077
 export BAO_ADDR BAO_MAX_RETRIES=0 BAO_CLIENT_TIMEOUT=30m LC_ALL=C
-for program in tar gzip sha256sum find xargs; do
+# A job has that file in front of this one. In a checkout it lies beside it.
+# shellcheck source=/dev/null
+command -v list_expired >/dev/null || . "$(dirname "$0")/list_expired.sh"
+for program in tar gzip sha256sum find xargs sed; do
     command -v "$program" >/dev/null && continue
     echo "the job needs $program: install it, or name an image with it and bao by --helper-image" >&2
     exit 1
@@ -18,13 +21,14 @@ if [ -r "$issuer" ]; then
 fi
 cd "$DIRECTORY"
 
-# Sorts the snapshots other than $2, the newest first, and removes number $1 and all after it.
-remove_from() {
-    find . -maxdepth 1 -type f ! -name "$2" | grep -Ex "\./$PREFIX-[0-9]{8}T[0-9]{6}Z\.snap" |
-        sort -r | tail -n "+$1" | xargs rm -f
+# Removes what `list_expired` names, but for $1 and the last snapshot that baoctl has verified.
+remove_expired() {
+    verified=$(cat ".$PREFIX.verified" 2>/dev/null || echo none)
+    find . -maxdepth 1 -type f | sed -En "s|^\./($PREFIX-([0-9]{8}T[0-9]{6}Z)\.snap)\$|\2 \1|p" |
+        list_expired "$KEEP" | grep -Fxv -e "$1" -e "$verified" | xargs rm -f
 }
 # A lower KEEP makes room on a full volume.
-remove_from "$((KEEP + 1))" none
+remove_expired none
 find . -maxdepth 1 -name ".$PREFIX.??????" -mmin +60 -exec rm {} +
 part=$(mktemp ".$PREFIX.XXXXXX")
 trap 'rm -f "$part"' EXIT
@@ -48,12 +52,20 @@ is_standby() {
     "$BAO" status -format=table | grep -q '^HA Mode  *standby'
 }
 
+# A standby that forwards each request says that it leads, and gives no snapshot: the next is asked.
 save() {
-    # Without a leader among them, the last one is asked.
+    has_asked=false
     for BAO_ADDR in $ADDRESSES; do
         leads=$(BAO_CLIENT_TIMEOUT=5s "$BAO" read -field=is_self sys/leader 2>/dev/null)
-        [ "$leads" != true ] || break
+        [ "$leads" = true ] || continue
+        has_asked=true
+        ask_member "$@" && return
     done
+    # Without a leader among them, the last one is asked.
+    ! "$has_asked" && ask_member "$@"
+}
+
+ask_member() {
     "$BAO" write -field=token auth/baoctl-backup/login "$@" >"$HOME/.vault-token" || return
     : >"$part"
     if ! said=$(BAO_DISABLE_REDIRECTS=true "$BAO" operator raft snapshot save "$part" 2>&1); then
@@ -82,4 +94,4 @@ sync .
 [ -z "$left" ] || rm -f "$left"
 echo "saved $DIRECTORY/$new"
 # The new one stays, also if the clock was set back.
-remove_from "$KEEP" "$new"
+remove_expired "$new"

@@ -17,7 +17,10 @@ use crate::model::Finding;
 
 /// The name of the auth method, its role and its policy.
 pub(crate) const LOGIN: &str = "baoctl-backup";
-pub(super) const SCRIPT: &str = include_str!("save_snapshot.sh");
+pub(super) const SCRIPT: &str = concat!(
+    include_str!("list_expired.sh"),
+    include_str!("save_snapshot.sh")
+);
 const POLICY: &str = r#"path "sys/storage/raft/snapshot" { capabilities = ["read"] }"#;
 /// The time that a job has to succeed in, with its repeats.
 const GRACE: SignedDuration = SignedDuration::from_hours(2);
@@ -93,6 +96,8 @@ pub trait Scheduler: Send + Sync {
     async fn run_job_once(&self, job: &ScheduledJob, armed: &Armed) -> Result<bool>;
     /// Returns the newest snapshot of a schedule. One that is elsewhere is copied to `scratch`.
     async fn find_newest(&self, of: &Schedule, scratch: &Path, armed: &Armed) -> Result<PathBuf>;
+    /// Keeps the job from removing the snapshot of this name, in place of the last verified one.
+    async fn mark_verified(&self, of: &Schedule, name: &str, armed: &Armed) -> Result<()>;
     /// Returns the bytes that its snapshots can take, if that is known.
     async fn measure_room(&self, _: &Schedule) -> Option<u64> {
         None

@@ -10,10 +10,16 @@ use serde::{Deserialize, Serialize};
 use super::{Platform, Result};
 use crate::model::{Meter, parse_version};
 
-/// The flag, and the input of a run that has it.
+/// The input of a run with its [`ConsistentReads`], and the flag that names this default.
 pub(crate) const CONSISTENT_READS: &str = "consistent-reads";
+/// The flag that lets standbys answer reads, and the input of a run that has it.
+pub(crate) const STANDBY_READS: &str = "standby-reads";
+/// What a server does if [`drops_setting`] is true, and the cure.
+pub(crate) const DROPPED: &str =
+    "ignores `disable_standby_reads`, because it starts with a directory or with several files";
+pub(crate) const ONE_FILE: &str = "start each server with one `-config=FILE`, or with OpenBao 2.7";
 
-/// The changes of `--consistent-reads`. They are decided once, so the release and Git get the same.
+/// The changes for consistent reads. They are decided once, so the release and Git get the same.
 #[doc(hidden)]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

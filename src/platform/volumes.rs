@@ -7,6 +7,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
+use super::external::RowCount;
 use super::{Error, Result, bail};
 use crate::files::remove_file;
 use crate::journal::Armed;
@@ -104,6 +105,15 @@ pub trait Volumes: Send + Sync {
         }
         .await?;
         Ok(manifest)
+    }
+
+    /// Counts the rows of a source on PostgreSQL; `None` if the platform has no such source.
+    async fn count_rows(&self) -> Result<Option<RowCount>> {
+        Ok(None)
+    }
+    /// Returns the `max_entry_size` in a member's Raft stanza, if that has one.
+    async fn read_entry_limit(&self, _member: &str) -> Result<Option<u64>> {
+        Ok(None)
     }
 
     /// Reads an entry's file in the data directory; `None` if it does not exist.

@@ -9,7 +9,7 @@ use crate::action::{
     last_writes::last_export,
 };
 use crate::context::{
-    BackupJobs, FollowedSchedule, KeptSnapshot, LostData, Source, StoppedCluster,
+    BackupJobs, FollowedSchedule, KeptSnapshot, LostData, RunArguments, Source, StoppedCluster,
     SuspendedReconcilers, SyncedClients, TestedAddresses, UnkeptRevision, VerifiedBackups,
     VerifiedKeys, fact,
 };
@@ -90,6 +90,11 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
     }
     if let Some(verified) = fact::<VerifiedKeys>(state).filter(|_| !state.is_rolling_back()) {
         leftovers.splice(..0, verified.tasks);
+    }
+    let is_unaudited = fact::<Source>(state).is_some_and(|it| it.without_audit);
+    if is_unaudited && RunArguments::of_run(state).loses_audit && !state.is_rolling_back() {
+        let task = "nothing is audited any more: add an `audit` stanza, and restart each member";
+        leftovers.insert(0, format!("{TASK}{task}"));
     }
     if let Some(tested) = fact::<TestedAddresses>(state).filter(|_| !state.is_cleaning_up()) {
         let problems = tested.list_problems();

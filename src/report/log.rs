@@ -106,7 +106,11 @@ impl Log {
             Record::Undoing { action, calls } => {
                 self.add_calls(at, &format!("undo {}", action.kind), calls);
             }
-            Record::Undone { action, summary } => {
+            Record::Withdrawing { action, calls, why } => {
+                self.add_action(at, &escape(why));
+                self.add_calls(at, &format!("undo {}", action.kind), calls);
+            }
+            Record::Undone { action, summary } | Record::Withdrawn { action, summary } => {
                 let undone = format!("undo {}: {summary}", action.kind);
                 self.add_action(at, &escape(&undone));
             }

@@ -1,6 +1,6 @@
 //! Checks of a command against the other runs of its target. None changes anything.
 
-use super::chain::{Chain, RollbackObstacle};
+use super::chain::{Chain, RefusedCommand, RollbackObstacle};
 use super::next_command::continue_command;
 use super::{Exit, Inputs, OpenTarget, Result, RunCommand, RunOptions};
 use crate::check;
@@ -68,6 +68,15 @@ pub(super) fn check_selected(
         return Ok(());
     };
     let refuse = |why: String| Err(target.error(Exit::Preflight, why, &["history"]));
+    if let (RunCommand::RollBack(_), Some((refused, earlier))) =
+        (command, chain.find_refused_command())
+    {
+        let why = RefusedCommand::explain(&refused, earlier);
+        // A script that follows the first hint must not undo that run.
+        let named = format!("rollback {}    # only if you mean that run", earlier.id);
+        let error = target.error(Exit::Preflight, why, &["history"]);
+        return Err(error.hint(target.flags.command(&named)));
+    }
     if let Some(why) = run.explain_no_rollback().filter(|_| run.is_closed()) {
         return refuse(format!("no command can act on {run}: {why}"));
     }
@@ -201,7 +210,7 @@ async fn check_not_migrated(
                the journal of that run, because a rollback needs it";
     let next = [
         "status",
-        "rollback --from-cluster",
+        &format!("rollback {} --from-cluster", last.id),
         "cleanup --from-cluster",
     ];
     Err(target.error(Exit::Preflight, why, &next))

@@ -1,16 +1,19 @@
 //! Fits the cleanup of a run to the other runs of its chain.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use itertools::Itertools;
+use uuid::Uuid;
 
 use super::chain::ChainRun;
 use super::inputs::KEYS_FILE;
 use super::{RunCommand, RunSession};
-use crate::action::cleanup::{KeepSnapshot, RemoveEarlierCopies};
-use crate::context::{Request, Source, fact};
+use crate::action::cleanup::{KeepLastCopies, KeepSnapshot, RemoveEarlierCopies, RunFate};
+use crate::context::last_copy::Descent;
+use crate::context::{GivenUpFiles, Request, Source, fact};
 use crate::engine::{CleanupScope, ExecutionPlan, RunSecrets};
 use crate::journal::State;
 use crate::operation::{self, OldData};
@@ -65,24 +68,28 @@ impl RunSession {
         let is_rolled_back = self.read_state(State::is_rolling_back);
         let mut others = chain.list_uncleaned().filter(|it| it.id != self.run);
         let follows_move = others.any(|it| it.has_finished() && it.profile.replaces_data());
-        let is_seal = |it: &ChainRun| matches!(it.request(), Some(Request::Seal(..)));
         let had_cluster = own.is_some_and(ChainRun::has_finished);
         let earlier_copies = self.plan_earlier_copies().filter(|_| had_cluster);
         let last_move = chain.runs.iter().rfind(|it| it.replaces_data());
         let snapshot = KeepSnapshot {
             later_keys: later_keys.map(|it| Arc::new(it.state.clone())),
-            has_other_seal: self.list_later().any(is_seal)
-                || earlier_copies.is_some() && chain.list_foreign_with_copies().any(is_seal),
             had_cluster,
             data_since: last_move.and_then(|it| it.state.started_at()).map(|it| {
                 SystemTime::UNIX_EPOCH + Duration::from_millis(it.as_millisecond().unsigned_abs())
             }),
             is_unwanted: self.cleanup.drops_snapshot,
             fresh_since: self.cleanup.all_since,
+            ..KeepSnapshot::default()
         };
         let is_current = !(is_superseded || is_rolled_back && profile.replaces_data());
+        let keeps_data = !is_current || matches!(profile.old_data, OldData::Absent | OldData::Kept);
         ExecutionPlan::cleanup_of(CleanupScope {
-            keeps_data: !is_current || matches!(profile.old_data, OldData::Absent | OldData::Kept),
+            keeps_data,
+            last_copies: KeepLastCopies::new(
+                self.list_fates(),
+                !keeps_data,
+                self.cleanup.all_since,
+            ),
             snapshot: (is_current || had_cluster).then_some(snapshot),
             secrets: match later_keys {
                 _ if is_superseded || follows_move && !profile.replaces_data() => {
@@ -94,6 +101,39 @@ impl RunSession {
             keeps_leftovers: is_superseded || follows_move && !had_cluster,
             earlier_copies,
         })
+    }
+
+    /// Says of each run what became of the stores that it has moved aside.
+    fn list_fates(&self) -> BTreeMap<Uuid, RunFate> {
+        // These begin the Raft index again, once the operator has decided about the later writes.
+        let restarts = |it: &&ChainRun| {
+            let has_compared = fact::<GivenUpFiles>(&it.state).is_some();
+            it.state.lost_writes().is_some()
+                || it.has_finished() && it.replaces_data() && has_compared
+        };
+        let restarted = self.chain.runs.iter().filter(restarts);
+        let restarted = restarted
+            .filter_map(|it| it.state.ended_at().or(it.state.last_at()))
+            .max();
+        let find_descent = |run: &ChainRun| {
+            let is_new_data =
+                |it: &ChainRun| it.id > run.id && it.has_finished() && it.replaces_data();
+            if run.state.started_at() < restarted {
+                Descent::Settled
+            } else if self.chain.runs.iter().any(is_new_data) {
+                Descent::Branch(run.id)
+            } else {
+                Descent::Earlier
+            }
+        };
+        let describe = |run: &ChainRun| RunFate {
+            descent: find_descent(run),
+            may_abandon: run.profile.loses_writes()
+                && (run.replaces_data() || run.state.is_rolling_back()),
+            lost_writes: run.state.lost_writes().cloned(),
+        };
+        let known = self.chain.runs.iter().filter(|it| it.error.is_none());
+        known.map(|it| (it.id, describe(it))).collect()
     }
 
     /// Lets `--all` take along the runs on a lost first volume, unless other data has replaced theirs.

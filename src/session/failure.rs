@@ -66,7 +66,7 @@ fn next_commands(
     exit: Exit,
 ) -> Vec<String> {
     let command = |words: &str| session.complete_command(words);
-    let inputs = session.current_inputs(state);
+    let (inputs, status) = (session.current_inputs(state), command("status"));
     let unrecorded = session.unrecorded_inputs(state);
     let on_run = |words: &str| command(&continue_command(words, &unrecorded));
     let in_outage = state.is_some_and(State::is_in_outage);
@@ -100,7 +100,7 @@ fn next_commands(
         }
         (Error::OutageTooLong { back: true, .. }, _) => restart_commands(session, &inputs, state),
         (Error::RollingBack, _) => vec![on_run("rollback")],
-        (Error::WouldLoseWrites { .. }, _) => {
+        (Error::WouldLoseWrites { .. }, _) | (_, Remedy::KeepWrites) => {
             [keep_writes(), lose_writes(), vec![command("report")]].concat()
         }
         (Error::ExportFailed { .. }, _) => lose_writes(),
@@ -114,6 +114,7 @@ fn next_commands(
         (Error::Action { kind, .. }, it) if Property::Diagnosis.is_of(kind) => start(it),
         _ if !failed_checks(error).is_empty() => cure_commands(session, state, &error.remedy()),
         (_, Remedy::OtherKeys) => vec![other_keys],
+        (_, Remedy::Serve) => vec![command("check"), resume],
         (_, Remedy::SealKey) => keep_writes(),
         // No repair starts beside a rollback that has started.
         (_, Remedy::Repair) if !is_rolling_back => [
@@ -158,13 +159,13 @@ fn next_commands(
         )],
         // Only the rollback below helps.
         (_, Remedy::RollBack) if in_outage && !is_rolling_back => Vec::new(),
+        (_, Remedy::RollBack) if !is_rolling_back => vec![on_run("rollback")],
         (_, Remedy::RepairAgain) => vec![on_run("rollback")],
         _ => vec![resume],
     };
     if in_outage && !is_rolling_back && !matches!(session.command, RunCommand::RollBack(_)) {
         next.push(on_run("rollback"));
     }
-    let status = command("status");
     if state.is_some() && !next.contains(&status) {
         next.push(status);
     }

@@ -63,6 +63,7 @@ impl RunSession {
             host.operator(FlagAnswers {
                 yes: self.options.yes,
                 confirm_outage: self.options.confirm_outage.clone(),
+                no_rollback: self.options.no_rollback,
             })
         };
         let plan = self.create_plan();

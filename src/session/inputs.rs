@@ -26,6 +26,8 @@ pub(super) const SOPS_FILE: &str = "sops-file";
 pub(super) const REPOSITORY: &str = "repo";
 pub(super) const CLUSTER_DIRECTORY: &str = "cluster-dir";
 const REPOSITORY_BRANCH: &str = "repo-branch";
+/// The id that the runs of one command with `--host` share.
+pub(crate) const OPERATION: &str = "operation";
 const REQUEST: &str = "request";
 
 /// Returns the request among the inputs of a run.

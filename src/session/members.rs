@@ -138,20 +138,30 @@ pub(crate) async fn has_leader_elsewhere(ctx: &Context, members: &[MemberStatus]
     }
 }
 
-/// Lists the Services that a run has closed. Empty without an answer in time.
-pub(crate) async fn observe_closed_services(platform: &dyn Platform) -> Vec<String> {
-    let closed = tokio::time::timeout(PATIENCE, platform.closed_services()).await;
-    closed.ok().and_then(Result::ok).unwrap_or_default()
+/// The Services that a run has closed, or the reason why they are unknown.
+pub(crate) type ClosedServices = Result<Vec<String>, String>;
+
+/// Lists the Services that a run has closed.
+pub(crate) async fn observe_closed_services(platform: &dyn Platform) -> ClosedServices {
+    match tokio::time::timeout(PATIENCE, platform.closed_services()).await {
+        Ok(closed) => closed.map_err(|it| it.to_string()),
+        Err(_) => Err("listing the Services takes too long".to_owned()),
+    }
 }
 
-/// Says that an active member gets no clients, if Services are closed.
-pub(crate) fn describe_cut_off(member: &MemberStatus, closed: &[String]) -> Option<String> {
-    let (member, names) = (&member.member, closed.join(", "));
-    (!closed.is_empty()).then(|| {
-        format!(
-            "clients are not served: {member} is active, but the run has closed these Services: {names}"
-        )
-    })
+/// Says that an active member gets no clients if Services are closed, or that this is unknown.
+pub(crate) fn describe_cut_off(member: &MemberStatus, closed: &ClosedServices) -> Option<String> {
+    let member = &member.member;
+    match closed {
+        Ok(names) if names.is_empty() => None,
+        Ok(names) => Some(format!(
+            "clients are not served: {member} is active, but the run has closed these Services: {}",
+            names.join(", ")
+        )),
+        Err(why) => Some(format!(
+            "could not check whether clients reach {member}, which is active: {why}"
+        )),
+    }
 }
 
 /// Describes the changes of a run and who serves clients. The members overrule the journal.
@@ -159,7 +169,7 @@ pub(crate) fn describe_service(
     plan: &ExecutionPlan,
     state: &State,
     members: &[MemberStatus],
-    closed_services: &[String],
+    closed_services: &ClosedServices,
     has_leader_elsewhere: bool,
 ) -> Vec<String> {
     if let Some(service) = describe_unrecorded_service(plan, state, members) {

@@ -29,15 +29,15 @@ mod start;
 mod target;
 mod token;
 
-pub(crate) use chain::{Chain, ChainRun, Choice, Purpose, RollbackObstacle};
+pub(crate) use chain::{Chain, ChainRun, Choice, Purpose, RefusedCommand, RollbackObstacle};
 pub(crate) use cleanup::CleanupOptions;
 pub use error::{CommandError, Exit, OrExit, Result};
 pub use finish::describe_max_outage;
 pub(crate) use finish::show_error;
 pub use guard::{DRIVER, check_no_outage, check_range, check_unlocked};
 pub(crate) use guard::{check_command, lock_run_dir};
-pub(crate) use inputs::find_request;
 pub use inputs::{CLUSTER_ID, VAULT};
+pub(crate) use inputs::{OPERATION, find_request};
 pub use members::{MemberStatus, STOPPED, contradict_journal, find_leader, observe_members};
 pub(crate) use members::{
     describe_cut_off, describe_service, find_serving, has_leader_elsewhere, observe_closed_services,

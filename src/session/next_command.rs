@@ -7,22 +7,26 @@ use super::inputs::{
     KEYS_ONCE, LOSE_DATA, REPOSITORY, SINGLE_BACKUP, SOPS_FILE, TAKE_SERVICES, VAULT,
 };
 use super::{DRIVER, Inputs, RunCommand, RunSession, join_flags};
-use crate::context::{FROM_BACKUP, GONE, IMAGE, LOSE_ENTRIES, LOSE_WRITES, OVERWRITE, TOKEN_OUT};
+use crate::context::{
+    FROM_BACKUP, GONE, IMAGE, LOSE_AUDIT, LOSE_ENTRIES, LOSE_WRITES, LOSE_WRITES_OF, OVERWRITE,
+    TOKEN_OUT,
+};
 use crate::journal::State;
 use crate::model::quote;
 use crate::operation::{self, RunKind};
-use crate::platform::standbys::{CONSISTENT_READS, ConsistentReads};
+use crate::platform::standbys::STANDBY_READS;
 use crate::runbook::Loaded;
 
 /// Stands in a command for keys other than those that failed.
 const OTHER_KEYS: &str = "--keys-file FILE";
 const FORCE_CONFLICTS: &str = "force-conflicts";
 /// Inputs whose flag has no value.
-const SWITCHES: [&str; 8] = [
+const SWITCHES: [&str; 9] = [
     OVERWRITE,
     LOSE_WRITES,
     LOSE_ENTRIES,
-    CONSISTENT_READS,
+    STANDBY_READS,
+    LOSE_AUDIT,
     LOSE_DATA,
     SINGLE_BACKUP,
     TAKE_SERVICES,
@@ -40,14 +44,16 @@ const COMMON: [&str; 8] = [
     "helper-image",
 ];
 /// Further inputs of the commands that start, try and resume a run.
-const START: [&str; 16] = [
+const START: [&str; 18] = [
+    LOSE_WRITES_OF,
     OVERWRITE,
     TOKEN_OUT,
     GONE,
     FROM_BACKUP,
     LOSE_WRITES,
     LOSE_ENTRIES,
-    CONSISTENT_READS,
+    STANDBY_READS,
+    LOSE_AUDIT,
     IMAGE,
     VAULT,
     CLUSTER_ID,
@@ -58,7 +64,7 @@ const START: [&str; 16] = [
     TAKE_SERVICES,
     SOPS_FILE,
 ];
-const TRIAL: [&str; 4] = [CONSISTENT_READS, VAULT, FROM_SNAPSHOT, CLUSTER_ID];
+const TRIAL: [&str; 5] = [STANDBY_READS, LOSE_AUDIT, VAULT, FROM_SNAPSHOT, CLUSTER_ID];
 const RESUME: [&str; 4] = [FROM_SNAPSHOT, LOSE_DATA, SINGLE_BACKUP, SOPS_FILE];
 
 /// Returns the flags for these inputs and the common ones, each after a space.
@@ -67,7 +73,6 @@ fn format_flags(inputs: &Inputs, names: &[&str]) -> String {
         let value = inputs.get(name)?;
         Some(match name {
             KEYS_FILE if inputs.contains_key(KEYS_ONCE) => return None,
-            CONSISTENT_READS if ConsistentReads::find(inputs)?.is_inherited => return None,
             KEYS_ONCE => format!(" {value}"),
             _ if SWITCHES.contains(&name) => format!(" --{name}"),
             _ => join_flags([(name, Some(value.clone()))]),

@@ -13,7 +13,7 @@ use crate::bao::{Health, Node};
 use crate::context::ROOT_TOKEN;
 use crate::engine::{ActionMeter, ExecutionPlan};
 use crate::event::{Event, Observer};
-use crate::files::write_private;
+use crate::files::{remove_directory, remove_file, write_private};
 use crate::model::{ActionStatus, Meter, SharedMeter};
 use crate::operation::OldData;
 use crate::platform::local::{LocalPlatform, Protection, SampleData, verify};
@@ -85,6 +85,12 @@ pub(super) async fn finish_rehearsal(
             for copy in ["data", "laid-out", "tmp"] {
                 let _ = std::fs::remove_dir_all(node.join(copy));
             }
+            // It has the seal.
+            remove_file(&node.join("config.hcl"))?;
+        }
+        if platform.has_copy() {
+            // Earlier versions kept the operator's keys there.
+            remove_directory(&platform.work_dir().join("secrets"))?;
         }
         for name in COPIES.into_iter().chain([VALUES]) {
             let _ = std::fs::remove_file(platform.run_dir().join(name));
@@ -158,7 +164,9 @@ fn check_all_run(platform: &LocalPlatform, members: &[String]) -> Result<()> {
 }
 
 async fn read_token(platform: &LocalPlatform) -> Result<SecretString> {
+    // A rehearsal on a copy has no unseal Secret.
     let secret = platform.secret(SecretName::Unseal).await?;
+    let secret = secret.or(platform.secret(SecretName::Temporary).await?);
     let token = secret.and_then(|mut it| it.remove(ROOT_TOKEN));
     token.ok_or_else(|| refused!("the unseal Secret has no `{ROOT_TOKEN}` after the migration"))
 }

@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use super::cluster_lock::ClusterLock;
 use super::hints::WholeCommands;
-use super::{Chain, CleanupOptions, OpenTarget};
+use super::{Chain, CleanupOptions, OPERATION, OpenTarget};
 use crate::context::internal::Context;
 use crate::context::{
     ClusterAddress, Keys, Marker, RepositorySource, RunArguments, SnapshotSource,
@@ -21,7 +21,7 @@ use crate::engine::{
 };
 use crate::event::{Fanout, Observer, Operator};
 use crate::journal::{self, Header, Journal, Record, RunbookText, State};
-use crate::model::Mode;
+use crate::model::{Mode, RemoteCaller};
 use crate::operation;
 use crate::runbook::Loaded;
 
@@ -33,6 +33,8 @@ pub struct RunOptions {
     pub range: StepRange,
     /// The longest outage that the operator accepts.
     pub max_outage: Option<Duration>,
+    /// True if a failure in the outage stops a run without a terminal, instead of rolling it back.
+    pub no_rollback: bool,
     /// File with the unseal keys and a token.
     pub keys_file: Option<PathBuf>,
     /// Keys that only this process has, used instead of a file or the release's Secret.
@@ -160,6 +162,9 @@ impl RunSession {
     /// Creates the journal. From now on the run may act.
     pub fn create_journal(&mut self) -> journal::Result<()> {
         let platform = &self.target.platform;
+        let mut inputs = self.options.inputs(&self.target.inputs);
+        let operation = RemoteCaller::find().and_then(|it| it.operation);
+        inputs.extend(operation.map(|it| (OPERATION.to_owned(), it)));
         let header = Header {
             format: journal::FORMAT,
             baoctl: crate::model::VERSION.to_owned(),
@@ -168,7 +173,7 @@ impl RunSession {
             runbook: RunbookText::from(&self.runbook),
             target: platform.target(),
             server: platform.address(),
-            inputs: self.options.inputs(&self.target.inputs),
+            inputs,
             max_outage_ms: self.options.max_outage.map(journal::millis),
         };
         let path = &self.target.journal;
@@ -218,7 +223,7 @@ impl RunSession {
         let (options, platform) = (&self.options, self.target.platform.clone());
         let observer = Arc::new(WholeCommands(observer, self.target.flags.clone()));
         let ctx = Context {
-            keys_file: options.keys_file.clone(),
+            keys_file: self.target.find_keys_file(options),
             keys_given: options.keys.clone(),
             cli_token: options.cli_token.clone(),
             snapshot: options.snapshot.clone(),

@@ -185,6 +185,9 @@ impl RunSession {
         let state = journal.state();
         let (runbook, header) = choose_runbook((&target, &chain), state, &command, &options)?;
         let is_dry_run = command.is_dry_run();
+        if command.purpose() == Purpose::RollBack && !is_dry_run {
+            chain.forget_refused_command();
+        }
         last_keys::share(&target.journal, (state, header), &mut options, is_dry_run);
         let has_keys_file = options.keys_file.is_some();
         options.add_recorded(header, &target)?;

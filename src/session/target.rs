@@ -120,11 +120,17 @@ impl OpenTarget {
         !self.find_keys_flag(&self.journal).is_empty()
     }
 
+    /// Returns the file of the keys. Without a flag, a rehearsal on a copy uses its first one.
+    pub(super) fn find_keys_file(&self, options: &RunOptions) -> Option<PathBuf> {
+        let rehearsal = self.local.as_ref().filter(|_| options.keys.is_none());
+        options.keys_file.clone().or_else(|| rehearsal?.keys_file())
+    }
+
     /// Creates a context that observes the source with these keys, before there is a run.
     pub(crate) fn observe(&self, options: &RunOptions) -> Context {
         let (platform, silent) = (self.platform.clone(), Arc::new(Fanout::default()));
         let ctx = Context {
-            keys_file: options.keys_file.clone(),
+            keys_file: self.find_keys_file(options),
             keys_given: options.keys.clone(),
             cli_token: options.cli_token.clone(),
             source: self.source.clone(),

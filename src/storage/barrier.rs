@@ -172,6 +172,19 @@ struct BlobInfo {
     /// Set by a `static` seal. With Shamir, the nonce starts the ciphertext.
     #[prost(bytes, tag = "2")]
     nonce: Vec<u8>,
+    #[prost(message, optional, tag = "5")]
+    key: Option<KeyInfo>,
+}
+
+#[derive(Message)]
+struct KeyInfo {
+    #[prost(string, tag = "3")]
+    id: String,
+}
+
+/// Returns the id of the key with which a seal has encrypted this value, if the seal names one.
+pub(crate) fn read_key_id(sealed: &[u8]) -> Option<String> {
+    Some(BlobInfo::decode(sealed).ok()?.key?.id).filter(|it| !it.is_empty())
 }
 
 fn read_blob(message: &[u8]) -> Option<Vec<u8>> {

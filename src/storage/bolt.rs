@@ -92,6 +92,10 @@ impl Store {
             Ok::<_, StorageError>(page)
         };
         let first = read(1)?;
+        // A page that was zeroed would count as one without elements.
+        if number(&first, 0, 8) != Some(id) {
+            return Err(self.damaged("a page"));
+        }
         match number(&first, 12, 4).unwrap_or_default() {
             0 => Ok(first),
             more => read(more + 1),
@@ -103,6 +107,7 @@ impl Store {
         let start = |page| Elements {
             store: self,
             pages: vec![(page, 0)],
+            last_key: Vec::new(),
         };
         let mut buckets = start(self.page(self.root)?);
         while let Some(element) = buckets.next()? {
@@ -164,6 +169,7 @@ pub(super) struct Elements<'store> {
     store: &'store Store,
     /// The pages from the root to the current leaf, each with its next element.
     pages: Vec<(Vec<u8>, usize)>,
+    last_key: Vec<u8>,
 }
 
 impl Elements<'_> {
@@ -191,7 +197,11 @@ impl Elements<'_> {
         }
         let leaf = self.pages.last();
         let element = leaf.and_then(|(page, next)| parse_element(page, HEADER * *next));
-        Ok(Some(element.ok_or_else(|| self.store.damaged("a leaf"))?))
+        // A page that continues another has no header, so its damage shows only in its keys.
+        let element = element.filter(|it| it.key > self.last_key.as_slice());
+        let element = element.ok_or_else(|| self.store.damaged("a leaf"))?;
+        element.key.clone_into(&mut self.last_key);
+        Ok(Some(element))
     }
 }
 

@@ -6,10 +6,12 @@ use std::path::{Path, PathBuf};
 
 use super::barrier::KEYRING;
 use super::barrier::offline::EntryEdits;
+use super::data_dir::SkipReason;
 use super::data_dir::{DataSource, DataSummary, ReadOptions, read};
 use super::digests::{Digest, DigestList, DigestWriter};
-use super::error::{Result, StorageError};
+use super::error::{DataFileProblem, Result, StorageError};
 use super::external_sort::ExternalSorter;
+use super::key::{is_vital, key_to_path};
 use super::snapshot::{Meta, RAFT_TLS, SnapshotReader, Written, entry_length, write};
 use crate::files::{PrivateFile, file_error};
 use crate::model::{Meter, Unit};
@@ -167,6 +169,10 @@ pub fn convert_data(
         }
         match entry.value {
             Ok((value, digest)) => converter.add(entry.key, value, digest),
+            // Without a keyring the source is no data directory, which the error below says.
+            Err(SkipReason::Empty) if is_vital(entry.key) && entry.key != KEYRING => Err(
+                StorageError::data_file(key_to_path(entry.key)?, DataFileProblem::Empty),
+            ),
             Err(_) => Ok(()),
         }
     })?;

@@ -115,6 +115,9 @@ pub enum DataFileProblem {
         /// The error of the parser.
         reason: String,
     },
+    /// The file has lost its contents, as after a loss of power.
+    #[error("the file is empty")]
+    Empty,
     /// The migration lock belongs to another migration.
     #[error("the migration lock of another migration, which is running or was interrupted")]
     ForeignMigration,
@@ -137,7 +140,10 @@ pub enum DataFileProblem {
 
 /// Says what is lost without a damaged file, and how to continue. Other problems name their own cure.
 fn advise_on_damage(path: &str, problem: &DataFileProblem) -> String {
-    if !matches!(problem, DataFileProblem::NotAnEntry { .. }) {
+    if !matches!(
+        problem,
+        DataFileProblem::NotAnEntry { .. } | DataFileProblem::Empty
+    ) {
         return String::new();
     }
     // A child namespace has the same directories below its own.

@@ -13,12 +13,35 @@ pub const MAX_KEY_BYTES: usize = 32_768;
 /// written again.
 pub const MAX_ENTRY_BYTES: u64 = 1 << 20;
 
+/// Returns the `max_transaction_size` that this `max_entry_size` needs, unless the default does.
+///
+/// That default is 8 MiB whatever the size of an entry, and KV version 2 writes in transactions.
+pub(crate) fn find_transaction_limit(max_entry_size: u64) -> Option<u64> {
+    Some(max_entry_size.saturating_mul(2)).filter(|it| *it > 8 * MAX_ENTRY_BYTES)
+}
+
 /// The largest entry that is read: six times the largest request that a listener accepts by default,
 /// in base64.
 pub(crate) const MAX_VALUE_BYTES: u64 = 256 << 20;
 
 /// The suffix of the files of unfinished writes.
 pub const TEMP_SUFFIX: &str = ".temp";
+
+/// True for an entry without which a server loses its keys, its mounts or all tokens.
+pub(crate) fn is_vital(key: &str) -> bool {
+    let child = key.strip_prefix("namespaces/");
+    let name = child
+        .and_then(|it| it.split_once('/'))
+        .map_or(key, |it| it.1);
+    let of_process = [
+        "core/leader/",
+        "core/lock",
+        "core/initialize-lock",
+        "core/migration",
+    ];
+    let is_of_core = name.starts_with("core/") && !of_process.iter().any(|it| name.starts_with(it));
+    (is_of_core || name == "sys/token/salt") && !name.ends_with(TEMP_SUFFIX)
+}
 
 /// Returns the key of a file, given its path relative to the data directory.
 ///

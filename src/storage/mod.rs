@@ -53,7 +53,7 @@ pub use digests::{Digest, DigestList, DigestReader, DigestSource};
 pub(crate) use error::Result;
 pub use error::{DataFileProblem, StorageError, StorageError as Error};
 pub use parity::{Parity, ParityOptions, parity};
-pub(crate) use raft_log::{find_index_beyond, has_log_entries};
+pub(crate) use raft_log::{find_index_beyond, has_log_entries, is_damaged_log};
 pub(crate) use raft_store::StoreLabel;
 pub use raft_store::{SavedStore, save_store};
 pub(crate) use replay::save_replayed_store;

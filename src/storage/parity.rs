@@ -148,6 +148,8 @@ impl Classifier<'_> {
             || key.starts_with("core/versions/")
             // A server without a table of audit devices writes an empty one.
             || matches!(key, "core/audit" | "core/local-audit")
+            // A device of a stanza makes its salt at its first use.
+            || key.starts_with("audit/") && key.ends_with("/salt")
         {
             self.found.new.push(key.to_owned());
         } else {

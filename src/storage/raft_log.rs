@@ -10,7 +10,7 @@ use rmpv::ValueRef;
 use rmpv::decode::read_value_ref;
 
 use super::bolt::Store;
-use super::error::Result;
+use super::error::{Result, StorageError};
 use super::raft_store::Server;
 
 const LOGS: &[u8] = b"logs";
@@ -36,13 +36,31 @@ pub(super) struct LogEntry {
 
 /// Reads the entries from this index on.
 pub(super) fn read_log(path: &Path, from: u64) -> Result<Vec<LogEntry>> {
+    let mut entries = Vec::new();
+    visit_log(path, from, |it| entries.push(it))?;
+    Ok(entries)
+}
+
+/// Passes the entries from this index on, one at a time.
+pub(super) fn visit_log(path: &Path, from: u64, mut visit: impl FnMut(LogEntry)) -> Result<()> {
     let log = Store::open(path)?;
-    let (mut elements, mut entries) = (log.seek(LOGS, &from.to_be_bytes())?, Vec::new());
+    let mut elements = log.seek(LOGS, &from.to_be_bytes())?;
     while let Some(element) = elements.next()? {
         let entry = decode_entry(element.value).filter(|it| it.index.to_be_bytes() == element.key);
-        entries.push(entry.ok_or_else(|| log.damaged("an entry"))?);
+        visit(entry.ok_or_else(|| log.damaged("an entry"))?);
     }
-    Ok(entries)
+    Ok(())
+}
+
+/// True if the file can be read, and is no whole log.
+pub(crate) fn is_damaged_log(path: &Path) -> bool {
+    // A server takes an empty file for a new log.
+    let has_bytes = path.metadata().is_ok_and(|it| it.len() > 0);
+    has_bytes
+        && matches!(
+            visit_log(path, 0, drop),
+            Err(StorageError::RaftStore { .. })
+        )
 }
 
 /// Returns the last index of a log that goes beyond this one.

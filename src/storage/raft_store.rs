@@ -339,6 +339,7 @@ mod tests {
         let mut file = vec![0; 9 * PAGE];
         for (id, page) in pages {
             file[id * PAGE..][..page.len()].copy_from_slice(&page);
+            file[id * PAGE..][..8].copy_from_slice(&(id as u64).to_le_bytes());
         }
         file
     }
@@ -418,6 +419,9 @@ mod tests {
     fn damaged_store_is_an_error() {
         assert!(save(&store()[..PAGE]).is_err());
         assert!(save(&store()[..5 * PAGE]).is_err());
+        let mut zeroed = store();
+        zeroed[7 * PAGE..8 * PAGE].fill(0);
+        assert!(save(&zeroed).is_err());
         for at in [2 * PAGE + 8, 3 * PAGE + HEADER + 8, 4 * PAGE + 12] {
             let mut damaged = store();
             damaged[at] = 0xff;

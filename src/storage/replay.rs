@@ -3,6 +3,10 @@
 //! A write is acknowledged once a majority has it in its log. A follower applies it to its store
 //! later. Sources: `ApplyBatch` in `physical/raft/fsm.go` and `transaction.go` of OpenBao, and
 //! go-raftchunking.
+//!
+//! The log also has the transactions that the leader has refused, and does not mark them. So the
+//! replay decides each as the leader did. A server that recovers by `peers.json` cannot: it has
+//! forgotten the writes before its store's index, and commits what conflicts with those.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -16,7 +20,7 @@ use sha2::{Digest, Sha384};
 use super::barrier::offline::EntryEdits;
 use super::bolt::Store;
 use super::error::Result;
-use super::raft_log::{LogEntry, read_log};
+use super::raft_log::{LogEntry, read_log, visit_log};
 use super::raft_store::{DATA, EditedEntries, SavedStore, read_position, save_edited};
 
 const DELETE: u32 = 1;
@@ -26,6 +30,8 @@ const VERIFY_LIST: u32 = 32;
 const BEGIN: u32 = 64;
 /// The first byte of a verification by SHA-384.
 const SHA_384: u8 = 1;
+/// The most entries between the first part of a large command and its last.
+const CHUNK_SPAN: u64 = 1024;
 
 /// A store with its log, saved as a snapshot.
 #[derive(Debug)]
@@ -56,7 +62,7 @@ pub(crate) fn save_replayed_store(
 ) -> Result<Option<ReplayedStore>> {
     let store = Store::open(store)?;
     let (applied, mut peers) = read_position(&store)?;
-    let mut replay = Replay::new(&store, applied.term, applied.index);
+    let mut replay = Replay::new(&store, log, applied.term, applied.index);
     let (mut entries, mut log_problem) = (Vec::new(), None);
     match read_log(log, applied.index) {
         Ok(own) => entries = own,
@@ -66,12 +72,15 @@ pub(crate) fn save_replayed_store(
     }
     let end = |it: &[LogEntry]| it.last().map(|it| (it.term, it.index));
     let mut ahead = None;
-    for other in others.iter().flat_map(|it| read_log(it, applied.index)) {
+    for path in others {
+        let Ok(other) = read_log(path, applied.index) else {
+            continue;
+        };
         // Logs with one equal entry are equal up to it. Its time tells two clusters apart.
         if other.first() != entries.first() {
             ahead = ahead.max(end(&other));
         } else if end(&other) > end(&entries) {
-            entries = other;
+            (entries, replay.log) = (other, path);
         }
     }
     for entry in &entries {
@@ -138,6 +147,8 @@ struct ChunkInfo {
 /// A store, and what the entries so far have changed in it.
 struct Replay<'a> {
     store: &'a Store,
+    /// The log that also has entries which the store has applied.
+    log: &'a Path,
     /// The last index in the store itself.
     applied: u64,
     term: u64,
@@ -151,9 +162,10 @@ struct Replay<'a> {
 }
 
 impl<'a> Replay<'a> {
-    const fn new(store: &'a Store, term: u64, index: u64) -> Self {
+    const fn new(store: &'a Store, log: &'a Path, term: u64, index: u64) -> Self {
         Self {
             store,
+            log,
             applied: index,
             term,
             index,
@@ -215,20 +227,18 @@ impl<'a> Replay<'a> {
         };
         let parse = |text: &[u8]| serde_json::from_slice::<Value>(text).unwrap_or_default();
         let start = parse(&begin.value)["i"].as_u64().unwrap_or_default();
-        // A server writes its index after its data, so the store may have this very transaction.
-        let may_have_changed = |prefix: &str| {
-            let mut later = self.writers.iter().filter(|it| *it.1 > start);
-            start < self.applied || later.any(|it| it.0.starts_with(prefix))
-        };
         for it in operations {
-            let found = if it.kind == VERIFY_READ && may_have_changed(&it.key) {
+            // The digest of a value is always right, so it needs no search for its writers.
+            let found = if it.kind == VERIFY_READ
+                && (start < self.applied || self.writers.get(&it.key) > Some(&start))
+            {
                 let edited = self.edits.get(&it.key).cloned();
                 let value = edited.map_or_else(|| self.store.get(DATA, it.key.as_bytes()), Ok);
                 value?.unwrap_or_default()
             } else if it.kind == VERIFY_LIST
                 && let list = parse(it.key.as_bytes())
                 && let [prefix, after] = ["p", "a"].map(|it| list[it].as_str().unwrap_or_default())
-                && may_have_changed(prefix)
+                && self.has_write_below(prefix, start)?
             {
                 let limit = list["l"].as_u64().filter(|it| *it > 0);
                 self.list(prefix, after, limit)?.join("\n").into_bytes()
@@ -236,10 +246,79 @@ impl<'a> Replay<'a> {
                 continue;
             };
             if it.value != digest_for_verification(&it.key, &found) {
+                return Ok(!self.is_in_store(operations)?);
+            }
+        }
+        Ok(false)
+    }
+
+    /// True if the store has a value of this transaction. OpenBao 2.6 writes its index after its data.
+    ///
+    /// No two writes have the same ciphertext.
+    fn is_in_store(&self, operations: &[LogOperation]) -> Result<bool> {
+        for it in operations.iter().filter(|it| it.kind == PUT) {
+            if self.has_effect(it)? {
                 return Ok(true);
             }
         }
         Ok(false)
+    }
+
+    /// True if the store is as this write leaves it.
+    fn has_effect(&self, write: &LogOperation) -> Result<bool> {
+        let stored = self.store.get(DATA, write.key.as_bytes())?;
+        Ok(stored.as_ref() == (write.kind == PUT).then_some(&write.value))
+    }
+
+    /// True if an entry after `start` has written below the prefix of a list.
+    ///
+    /// A server verifies a list only then, and its digest of an unchanged list often does not fit.
+    fn has_write_below(&self, prefix: &str, start: u64) -> Result<bool> {
+        let directory = match prefix {
+            "" | "/" => String::new(),
+            _ => format!("{}/", prefix.strip_suffix('/').unwrap_or(prefix)),
+        };
+        let mut later = self.writers.iter().filter(|it| *it.1 > start);
+        if later.any(|it| it.0.starts_with(&directory)) {
+            return Ok(true);
+        }
+        // Of the writes to one key, the store shows the last that was not refused.
+        for (write, is_of_transaction) in self.list_applied_writes(&directory, start) {
+            if !is_of_transaction || self.has_effect(&write)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Lists the writes below a directory from after `start` up to the store's index, also refused ones.
+    fn list_applied_writes(&self, directory: &str, start: u64) -> Vec<(LogOperation, bool)> {
+        let (mut writes, mut parts) = (Vec::new(), BTreeMap::<u64, Vec<u8>>::new());
+        if start >= self.applied {
+            return writes;
+        }
+        // Entries that the log no longer has count as no writes, as they do for a server.
+        let _ = visit_log(self.log, start.saturating_sub(CHUNK_SPAN), |entry| {
+            let mut data = entry.data;
+            if !entry.is_command || entry.index > self.applied {
+                return;
+            } else if !entry.extensions.is_empty() {
+                let chunk = ChunkInfo::decode(&*entry.extensions).unwrap_or_default();
+                parts.entry(chunk.command).or_default().append(&mut data);
+                if chunk.number + 1 == chunk.count {
+                    data = parts.remove(&chunk.command).unwrap_or_default();
+                }
+            }
+            let LogCommand { operations } = LogCommand::decode(&*data).unwrap_or_default();
+            let is_transaction = operations.first().is_some_and(|it| it.kind == BEGIN);
+            let own = operations.into_iter().filter(|it| {
+                entry.index > start
+                    && [PUT, DELETE].contains(&it.kind)
+                    && it.key.starts_with(directory)
+            });
+            writes.extend(own.map(|it| (it, is_transaction)));
+        });
+        writes
     }
 
     /// Lists the entries and directories right below a prefix, as the server does.

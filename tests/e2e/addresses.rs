@@ -1,10 +1,52 @@
-//! The test of the clients' addresses, as parts of the story of the default route.
+//! The addresses of clients, as parts of other stories.
 
 use serde_json::json;
 
-use crate::cluster::cluster;
+use crate::cluster::{cluster, wait_for};
 use crate::operator::CommandOutput;
 use crate::release::Release;
+
+/// An object in Git with the address of a client. `NAMESPACE` is the release's.
+pub const PAYMENTS: &str = "\
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: payments, namespace: NAMESPACE}
+data:
+  BAO_ADDR: http://openbao.NAMESPACE.svc:8200
+";
+
+/// Returns the Service in a later text of [`PAYMENTS`].
+#[track_caller]
+pub fn find_service_in(text: &str) -> &'static str {
+    let mut all = ["openbao", "openbao-active"].into_iter();
+    all.find(|it| text.contains(&format!("://{it}."))).unwrap()
+}
+
+/// Lists the pods that get the clients of a Service.
+pub fn list_endpoints(release: &Release, service: &str) -> Vec<String> {
+    let names = "-o=jsonpath={.subsets[*].addresses[*].targetRef.name}";
+    let found = release.kubectl(&["get", "endpoints", service, names]);
+    let mut found: Vec<String> = found.split_whitespace().map(str::to_owned).collect();
+    found.sort_unstable();
+    found
+}
+
+/// Expects that the chart's Ingress leads to a member, and that a sealed one leaves the main Service.
+pub fn expect_only_serving_endpoints(release: &Release) {
+    let backend = "-o=jsonpath={.spec.rules[0].http.paths[0].backend.service.name}";
+    let backend = release.kubectl(&["get", "ingress/openbao", backend]);
+    assert!(!list_endpoints(release, &backend).is_empty(), "{backend}");
+    release.run(&["check"]).expect(0);
+    let mut members = release.members().into_iter();
+    let standby = members.find(|it| release.health_status(it) == Some(429));
+    let standby = standby.unwrap();
+    release.kubectl(&["delete", "pod", &standby]);
+    wait_for("a sealed member", || {
+        release.health_status(&standby) == Some(503)
+    });
+    let endpoints = list_endpoints(release, "openbao");
+    assert!(!endpoints.contains(&standby), "{endpoints:?}");
+}
 
 #[track_caller]
 fn expect_words(output: &CommandOutput, texts: &[&str]) {

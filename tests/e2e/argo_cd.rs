@@ -10,6 +10,7 @@ use std::time::Instant;
 
 use serde_json::{Value, json};
 
+use crate::addresses::{PAYMENTS, expect_only_serving_endpoints, find_service_in, list_endpoints};
 use crate::client::Client;
 use crate::cluster::{cluster, expect_success, wait_for};
 use crate::figures::Figures;
@@ -155,6 +156,50 @@ impl Platform {
         });
         let parent = self.object("Application", name, &spec);
         cluster().apply(ARGO_CD, &parent.to_string());
+    }
+
+    /// Installs the chart with its defaults and an Ingress, below a parent that also applies a client.
+    fn install_defaults(&self) -> Release {
+        let (child, [defaults, ingress]) = (
+            &*self.namespace,
+            ["defaults", "ingress"].map(|it| cluster().values(it)),
+        );
+        let (defaults, ingress) = (defaults.display(), ingress.display());
+        self.shell(&format!(
+            "cat '{defaults}' '{ingress}' >values/openbao.yaml"
+        ));
+        let client = PAYMENTS.replace("NAMESPACE", child);
+        std::fs::write(self.root().join("apps/payments.yaml"), client).unwrap();
+        let spec = self.release_spec("in-cluster", "main");
+        let application = self.object("Application", child, &spec);
+        self.create_parent(&format!("{child}-parent"), &application.to_string());
+        self.await_release(child)
+    }
+
+    /// Merges the commit of a run, and starts a client at the address in Git. It must be served.
+    fn merge_with_client<'a>(&self, release: &'a Release) -> ReadingClient<'a> {
+        self.merge();
+        let service = find_service_in(&self.shell("cat apps/payments.yaml"));
+        let mut client = ReadingClient::start(release, service);
+        client.expect_served();
+        client
+    }
+
+    /// Runs `land`, and pushes the merge and syncs when it waits for that.
+    fn land_with_sync(&self, release: &Release) {
+        self.land(release, || {
+            self.shell("git push --quiet");
+            sync(&self.namespace);
+        });
+    }
+
+    /// Takes a resource out of the operator's Role.
+    fn withdraw_permission(&self, resource: &str) {
+        let namespace = &self.namespace;
+        self.shell(&format!(
+            r#"kubectl -n {namespace} get role baoctl-{namespace} -o json |
+               sed 's/^ *"{resource}"/"others"/' | kubectl replace -f -"#
+        ));
     }
 
     /// Commits and applies a set with an Application `NAMESPACE-NAME` for each name, cluster and branch.
@@ -415,7 +460,7 @@ pub fn argo_cd_follows_a_migration_an_upgrade_and_a_rollback() -> Figures {
     let gap = client.end();
     expect_version(release, "2.7.2");
 
-    let rollback = release.with_consent(&["rollback", "--lose-writes"]);
+    let rollback = release.with_consent(&["rollback", "upgrade", "--lose-writes"]);
     let rolled_back = release.run(&rollback).expect(0);
     assert_eq!(policies(), off, "Git has the newer version");
     let is_reminder = |it: &Value| it["leftovers"].to_string().contains("stays suspended");
@@ -446,6 +491,81 @@ pub fn argo_cd_follows_a_migration_an_upgrade_and_a_rollback() -> Figures {
     }
 }
 
+/// The commit sends a client to the leader's Service, which serves before the merge and after the sync.
+///
+/// Then the members lose their labels, as those have none that started without `service_registration`.
+pub fn full_argo_cd_serves_the_address_in_git_and_repair_cures_an_empty_service() -> Figures {
+    let platform = Platform::create("argo-cd-clients");
+    let release = &platform.install_defaults();
+    let outage = platform
+        .run(release, &["migrate-raft"], |_| {})
+        .expect_parity();
+    let mut client = platform.merge_with_client(release);
+    assert_eq!(client.service, "openbao-active");
+    platform.land_with_sync(release);
+    let gap = client.expect_served();
+
+    release.kubectl(&["label", "pods", "-l=component=server", "openbao-active-"]);
+    let repository = format!("--repo={}", platform.root().display());
+    for (command, code) in [(&["check"][..], 5), (&["land", &repository], 1)] {
+        let said = release.run(command).expect(code).text;
+        let names = ["Ingress openbao", "client-openbao-active", "baoctl repair"];
+        assert!(names.iter().all(|it| said.contains(it)), "{said}");
+    }
+    release.run(&release.with_consent(&["repair"])).expect(0);
+    client.expect_served();
+    client.end();
+    expect_only_serving_endpoints(release);
+    Figures {
+        outage: Some(outage),
+        client: Some(gap),
+    }
+}
+
+/// A rollback and its cleanup remove the leader's Service. The second run may not add it, so Git keeps
+/// the client and the Ingress where they are.
+pub fn full_argo_cd_keeps_the_address_in_git_if_the_run_cannot_add_a_service() -> Figures {
+    let platform = Platform::create("argo-cd-address");
+    let release = &platform.install_defaults();
+    let migrate = ["migrate-raft", "--runbook=migrate-raft-direct"];
+    platform.run(release, &migrate, |_| {});
+    assert_eq!(list_endpoints(release, "openbao-active").len(), 1);
+    platform.run(release, &["rollback", "--lose-writes"], |_| {});
+    release
+        .run(&release.with_consent(&["cleanup", "--grace=0s"]))
+        .expect(0);
+    let objects = release.kubectl(&["get", "services,roles,rolebindings", "-o=name"]);
+    assert!(
+        !objects.contains("-active") && !objects.contains("-discovery"),
+        "{objects}"
+    );
+    let publishes = "-o=jsonpath={.spec.publishNotReadyAddresses}";
+    assert_eq!(
+        release.kubectl(&["get", "service/openbao", publishes]),
+        "true"
+    );
+
+    platform.withdraw_permission("rolebindings");
+    let outage = platform.run(release, &migrate, |_| {}).expect_parity();
+    let mut client = platform.merge_with_client(release);
+    assert_eq!(client.service, "openbao");
+    platform.land_with_sync(release);
+    let gap = client.expect_served();
+    client.end();
+    expect_only_serving_endpoints(release);
+    platform.withdraw_permission("services");
+    let said = release.run(&["status"]).text;
+    assert!(
+        said.contains("could not check whether clients reach"),
+        "{said}"
+    );
+    assert!(!said.contains("clients are served"), "{said}");
+    Figures {
+        outage: Some(outage),
+        client: Some(gap),
+    }
+}
+
 /// The Service of the leader serves after the rollback, until Argo CD prunes it.
 pub fn full_argo_cd_returns_to_file_storage_with_later_values_and_each_address() -> Figures {
     let platform = Platform::create("argo-cd-back");
@@ -457,19 +577,10 @@ pub fn full_argo_cd_returns_to_file_storage_with_later_values_and_each_address()
     );
     platform.create_parent(&format!("{child}-parent"), &application.to_string());
     let release = &platform.await_release(child);
-    let land = || {
-        platform.land(release, || {
-            platform.shell("git push --quiet");
-            sync(child);
-        })
-    };
+    let land = || platform.land_with_sync(release);
     platform.run(
         release,
-        &[
-            "migrate-raft",
-            "--runbook=migrate-raft-direct",
-            "--consistent-reads",
-        ],
+        &["migrate-raft", "--runbook=migrate-raft-direct"],
         |_| {},
     );
     platform.merge();

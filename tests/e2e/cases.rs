@@ -52,6 +52,8 @@ pub const COVERAGE: Coverage = &[
 /// Cases that run side by side.
 pub const SHARED: &[Case] = cases![
     argo_cd::argo_cd_follows_a_migration_an_upgrade_and_a_rollback,
+    argo_cd::full_argo_cd_serves_the_address_in_git_and_repair_cures_an_empty_service,
+    argo_cd::full_argo_cd_keeps_the_address_in_git_if_the_run_cannot_add_a_service,
     argo_cd::full_argo_cd_returns_to_file_storage_with_later_values_and_each_address,
     argo_cd::full_argo_cd_parent_brings_the_values_of_its_application,
     argo_cd::full_argo_cd_rolling_sync_is_refused_until_it_is_paused,
@@ -149,6 +151,7 @@ pub const EXCLUSIVE: &[Case] = cases![
     faults::full_run_finishes_after_a_minute_without_apiserver,
     faults::full_run_survives_a_stopped_kubelet,
     flux::full_flux_keeps_the_release_after_a_rollback,
+    flux::full_flux_serves_the_address_in_git,
     flux::full_flux_takes_the_release_back_after_the_merge,
     flux_operations::full_flux_follows_raft_seal_keys_and_upgrade,
     hindered::full_blocked_ports_missing_nodes_and_a_dead_ingress_are_named,

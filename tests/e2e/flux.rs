@@ -6,10 +6,12 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
+use crate::addresses::{PAYMENTS, expect_only_serving_endpoints, find_service_in};
 use crate::client::IMAGE;
 use crate::cluster::{cluster, expect_success, wait_for};
 use crate::figures::Figures;
 use crate::migration::{MIGRATE, verify_migration};
+use crate::reading_client::ReadingClient;
 use crate::release::{Kind, PLAIN, Release};
 use crate::rollback::expect_rolled_back;
 
@@ -247,6 +249,8 @@ impl Platform {
             "metadata": {"name": "credentials", "namespace": namespace}, "spec": {
                 "refreshInterval": "1h", "target": {"name": "credentials"},
                 "dataFrom": [{"sourceRef": {"generatorRef": reference}}]}});
+        let has_defaults = self.release.kind.overlays.contains(&"defaults");
+        let objects = if has_defaults { PAYMENTS } else { OBJECTS };
         let kustomizations = Self::kustomizations()
             .map(|it| it.to_string())
             .join("\n---\n");
@@ -256,7 +260,7 @@ impl Platform {
             ("infrastructure/openbao/helm-release.yaml", release),
             (
                 "infrastructure/openbao/objects.yaml",
-                OBJECTS.replace("NAMESPACE", namespace),
+                objects.replace("NAMESPACE", namespace),
             ),
             (
                 "infrastructure/patches/helm-release.yaml",
@@ -589,4 +593,40 @@ pub fn full_flux_keeps_the_release_after_a_rollback() -> Figures {
     expect_rolled_back(release);
     cluster().kubectl(&["delete", "namespace", &platform.flux, "--wait=false"]);
     Figures::default()
+}
+
+/// With the chart's defaults, a client at the address in Git is served after the merge and after `land`.
+pub fn full_flux_serves_the_address_in_git() -> Figures {
+    let kind = Kind {
+        overlays: &["defaults", "ingress"],
+        entries: 20,
+        ..PLAIN
+    };
+    let release = Release::install("flux-clients", kind);
+    cluster().fault(&["controllers", "flux"]);
+    let platform = Platform::take_over(release, None, false);
+    let (release, repository) = (
+        &platform.release,
+        format!("--repo={}", platform.root().display()),
+    );
+    let run = |command| {
+        release
+            .run(&release.with_consent(&[command, &repository]))
+            .expect(0)
+    };
+    let outage = run("migrate-raft").expect_parity();
+    platform.merge();
+    platform.publish();
+    let service = find_service_in(&platform.shell("cat infrastructure/openbao/objects.yaml"));
+    let mut client = ReadingClient::start(release, service);
+    client.expect_served();
+    run("land");
+    platform.await_ready();
+    let gap = client.expect_served();
+    client.end();
+    expect_only_serving_endpoints(release);
+    Figures {
+        outage: Some(outage),
+        client: Some(gap),
+    }
 }

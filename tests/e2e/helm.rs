@@ -146,7 +146,8 @@ pub fn full_rollback_serves_clients_while_helm_fails() -> Figures {
         "jsonpath={.items[*].spec}",
     ];
     let before = release.kubectl(&objects);
-    let failed = release.run(&release.with_consent(&MIGRATE));
+    let stop = [&MIGRATE[..], &["--no-rollback"]].concat();
+    let failed = release.run(&release.with_consent(&stop));
     assert!(
         failed.code > 0 && failed.text.contains("broken for good"),
         "{}",

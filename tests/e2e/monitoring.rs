@@ -30,13 +30,14 @@ pub fn full_each_member_is_scraped_and_alerts_follow_its_state() -> Figures {
         "migrate-raft",
         "--runbook=migrate-raft-direct",
         "--voters=1",
+        "--standby-reads",
     ]);
     assert!(said.contains("the job openbao-internal"), "{said}");
     let rule = get(release, "prometheusrule/openbao");
     assert_eq!(rule["metadata"]["labels"]["release"], "metrics");
     await_alerts(release, 1, &[]);
     expect_late_backups(release);
-    run(&["scale", "--voters=3"]);
+    run(&["scale", "--voters=3", "--standby-reads"]);
     assert_eq!(get(release, "prometheusrule/openbao")["spec"], rule["spec"]);
     await_alerts(release, 3, &[]);
 

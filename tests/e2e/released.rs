@@ -11,14 +11,18 @@ use crate::release::{PLAIN, Release};
 use crate::rolling::run;
 
 /// Creates the recorded login and objects, without what their cluster had added.
-fn apply_schedule(release: &Release) {
-    let read = |name| fixtures::read_file(&format!("a1a95bef-schedules/{name}"));
-    let login: Vec<(String, Value)> = serde_json::from_slice(&read("login.json")).unwrap();
+fn apply_schedule(release: &Release, version: &str) {
+    let read = |name| fixtures::read_file(&format!("{version}/{name}"));
+    let read = |name| {
+        let text = String::from_utf8(read(name)).unwrap();
+        text.replace("recorded2", &release.namespace)
+    };
+    let login: Vec<(String, Value)> = serde_json::from_str(&read("login.json")).unwrap();
     for (path, mut body) in login {
         body.as_object_mut().unwrap().remove("config");
         release.api(&release.member(0)).put(&path, &body);
     }
-    let text = String::from_utf8(read("objects.json")).unwrap();
+    let text = read("objects.json");
     let recorded = &text.split_once("\"scheduled-").unwrap().1[..8];
     let text = text.replace(recorded, &release.cluster_id[..8]);
     let mut list: Value = serde_json::from_str(&text).unwrap();
@@ -36,7 +40,13 @@ fn apply_schedule(release: &Release) {
 }
 
 pub fn full_released_schedule_runs_and_is_replaced() -> Figures {
-    let release = Release::install("released-schedule", PLAIN);
+    replace_schedule("released-schedule", "a1a95bef-schedules");
+    replace_schedule("released-schedule-2", "62831938");
+    Figures::default()
+}
+
+fn replace_schedule(case: &str, version: &str) {
+    let release = Release::install(case, PLAIN);
     run(
         &release,
         &[
@@ -45,7 +55,7 @@ pub fn full_released_schedule_runs_and_is_replaced() -> Figures {
             "--voters=1",
         ],
     );
-    apply_schedule(&release);
+    apply_schedule(&release, version);
     await_next(&release);
     let health = release.run(&["check", "--json"]).expect(0).text;
     assert!(health.contains("raft-backup last succeeded"), "{health}");
@@ -63,5 +73,4 @@ pub fn full_released_schedule_runs_and_is_replaced() -> Figures {
         .expect(0);
     assert_eq!(list(), objects);
     assert!(fetch(&release) > snapshot);
-    Figures::default()
 }

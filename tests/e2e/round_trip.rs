@@ -169,7 +169,7 @@ impl<'a> Story<'a> {
 
     fn tell(&mut self) -> Figures {
         let release = self.release;
-        let migrated = self.run(&["migrate-raft", "--consistent-reads"]);
+        let migrated = self.run(&["migrate-raft"]);
         let outage = migrated.expect_parity();
         expect_all_answer(&migrated);
         self.land();
@@ -197,12 +197,8 @@ impl<'a> Story<'a> {
         );
         self.land();
 
-        self.run(&[
-            "migrate-raft",
-            "--runbook=migrate-raft-direct",
-            "--consistent-reads",
-        ])
-        .expect_parity();
+        self.run(&["migrate-raft", "--runbook=migrate-raft-direct"])
+            .expect_parity();
         release.expect_helm_agrees();
         self.land();
         backup::schedule(release);

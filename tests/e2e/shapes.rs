@@ -57,11 +57,7 @@ pub fn full_consistent_reads_keep_a_sealed_member_out_of_the_service() -> Figure
     };
     let release = Release::install("consistent-reads", kind);
     let client = Client::start(&release);
-    let migrate = [
-        "migrate-raft",
-        "--runbook=migrate-raft-direct",
-        "--consistent-reads",
-    ];
+    let migrate = ["migrate-raft", "--runbook=migrate-raft-direct"];
     let output = release.run(&release.with_consent(&migrate)).expect(0);
     let client = Some(client.end());
     let figures = verify_migration(&release, &output);

@@ -77,7 +77,6 @@ pub fn full_answers_alone_move_a_release_and_resume_it() -> Figures {
     let at = first.choose(at, RELEASE, &format!("{namespace}/openbao"));
     let at = type_keys(&mut first, at);
     let at = first.choose(at, "Which route?", "migrate-raft ");
-    let at = first.choose(at, "own writes?", "yes");
     let flags = format!("--context {context} --namespace {namespace}");
     let at = first.expect(at, &format!("baoctl migrate-raft {flags} --ask-keys"));
     let at = first.reply(at, "[y/N]", "y");

@@ -48,6 +48,10 @@ impl Release {
 
     fn roll_back_and_read(&self, written: &Value) {
         self.run(&self.with_consent(&["rollback"])).expect(0);
+        self.expect_write_survived(written);
+    }
+
+    fn expect_write_survived(&self, written: &Value) {
         expect_rolled_back(self);
         assert_eq!(self.api(&self.member(0)).get(LATE).1["data"], *written);
     }
@@ -74,9 +78,8 @@ pub fn full_write_to_a_source_that_others_unsealed_survives() -> Figures {
         }
         let refused = release.run(&release.with_consent(&RESUME)).expect(1);
         assert!(refused.text.contains(why), "{}", refused.text);
-        let status = release.read_status();
-        assert!(status.contains("next: `baoctl rollback"), "{status}");
-        release.roll_back_and_read(&written);
+        // Without a terminal, the run has rolled back by itself.
+        release.expect_write_survived(&written);
     }
     let output = release.run(&release.with_consent(&DIRECT)).expect(0);
     assert_eq!(release.api(&source).get(LATE).0, 200);
@@ -93,7 +96,8 @@ pub fn full_unsealed_source_keeps_its_clients_or_the_closed_services_are_named()
         release.pause_before(nine_steps, "switch", action);
         let written = json!({"before": action});
         release.unseal_source_and_write(&share, &written);
-        let refused = release.run(&release.with_consent(&RESUME)).expect(1);
+        let stop = [&RESUME[..], &["--no-rollback"]].concat();
+        let refused = release.run(&release.with_consent(&stop)).expect(1);
         let why = format!("{action}: openbao-0 was unsealed during the run");
         assert!(refused.text.contains(&why), "{}", refused.text);
         let pods = [

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use crate::addresses::list_endpoints;
 use crate::api::Api;
 use crate::cluster::{cluster, expect_success, wait_for};
 use crate::figures::Figures;
@@ -39,6 +40,7 @@ fn move_vault(case: &str, members: u32) -> Figures {
     unseal_followers(&release, members);
     await_voters(&release, members);
     let clients = Clients::add(&release);
+    declare_audit_device(&release);
 
     let output = release
         .run(&["check", "--vault", "vault", "--json"])
@@ -48,7 +50,7 @@ fn move_vault(case: &str, members: u32) -> Figures {
         "community edition of HashiCorp Vault",
         "secrets engine aws/ (aws: openbao-plugin-secrets-aws)",
         "auth method github/ (github: openbao-plugin-auth-github)",
-        "1 audit device, but the release declares none",
+        "1 audit device of the Vault; the release's stanzas take their place: file/",
     ] {
         assert!(output.text.contains(words), "{}", output.text);
     }
@@ -70,11 +72,7 @@ fn move_vault(case: &str, members: u32) -> Figures {
     for member in release.members() {
         clients.verify(&release.api(&member), &member);
     }
-    let path = "jsonpath={.subsets[*].addresses[*].targetRef.name}";
-    let reached = release.kubectl(&["get", "endpoints", "vault", "-o", path]);
-    let mut reached: Vec<&str> = reached.split_whitespace().collect();
-    reached.sort_unstable();
-    assert_eq!(reached, release.members(), "behind the Service `vault`");
+    assert_eq!(list_endpoints(&release, "vault"), release.members());
     let replicas = [
         "get",
         "statefulset",
@@ -83,12 +81,67 @@ fn move_vault(case: &str, members: u32) -> Figures {
         "jsonpath={.spec.replicas}",
     ];
     assert_eq!(release.kubectl(&replicas), "0", "the Vault is stopped");
+    expect_audit(&release);
+    lose_and_repair_service(&release);
     release.expect_hook_unseals();
     release.verify();
     Figures {
         outage: Some(outage),
         client: None,
     }
+}
+
+/// Applies the Service of the Vault again, as its installer would.
+fn lose_and_repair_service(release: &Release) {
+    let manifest = render_vault();
+    let is_service = |it: &&str| it.contains("kind: Service\nmetadata:\n  name: vault\n");
+    cluster().apply(
+        &release.namespace,
+        manifest.split("---\n").find(is_service).unwrap(),
+    );
+    let said = release.run(&["check"]).expect(5).text;
+    assert!(
+        said.contains("Service vault leads to the old server again"),
+        "{said}"
+    );
+    release.run(&release.with_consent(&["repair"])).expect(0);
+    wait_for("the Service to follow", || {
+        list_endpoints(release, "vault") == release.members()
+    });
+    release.run(&["check"]).expect(0);
+}
+
+/// Expects that a run which would end the auditing needs a flag. Then gives the release a stanza.
+fn declare_audit_device(release: &Release) {
+    let said = release.run(&release.with_consent(&MIGRATE)).expect(5).text;
+    let named = [
+        "but the release declares none",
+        "/vault/audit/audit.log",
+        "--lose-audit",
+    ];
+    assert!(named.iter().all(|it| said.contains(it)), "{said}");
+    release
+        .run(&["check", "--vault=vault", "--lose-audit"])
+        .expect(0);
+    let (chart, namespace) = (cluster().chart.to_str().unwrap(), &release.namespace);
+    let config = "server.standalone.config=listener \"tcp\" {\n  tls_disable = 1\n  address = \"[::]:8200\"\n}\n\
+                  storage \"file\" {\n  path = \"/openbao/data\"\n}\n\
+                  audit \"file\" \"file\" {\n  options = { file_path = \"stdout\" }\n}\n";
+    let upgrade = ["upgrade", "openbao", chart, "--reuse-values"];
+    cluster().helm(&[&upgrade[..], &["-n", namespace, "--set-literal", config]].concat());
+}
+
+/// Expects that the leader logs a request.
+fn expect_audit(release: &Release) {
+    release.api("openbao-0").get("secret/is-audited");
+    wait_for("the request in the audit log", || {
+        let mut members = release.members().into_iter();
+        members.any(|it| {
+            release
+                .kubectl(&["logs", "--tail=200", &it])
+                .contains("secret/is-audited")
+        })
+    });
 }
 
 /// Returns a release as the chart `vault` makes it.

@@ -118,7 +118,11 @@ pub fn file_storage_becomes_three_voters_on_2_7_whose_snapshot_restores() -> Fig
     let client = Client::start(&release);
     let rotate = ["rotate-keys", "--shares=5", "--threshold=3", "--out", &keys];
     run(&release, &rotate);
-    expect_each(&release, "t", &json!(3));
+    release.verify();
+    // A standby shows the old threshold until it leads or restarts.
+    let is_leader = |it: &String| release.health_status(it) == Some(200);
+    let leader = release.members().into_iter().find(is_leader).unwrap();
+    assert_eq!(release.api(&leader).seal_status()["t"], 3);
 
     std::fs::write(&seal, STATIC).unwrap();
     let key = format!("--from-literal=SEAL_KEY={CANARY}");

@@ -164,9 +164,9 @@ fn cleanup_keeps_the_snapshot_unless_the_cluster_gives_one() {
             }
             lab.cleanup = true;
             let output = run_process(&lab).await.message();
-            assert!(!lab.path("run/backup.snap").exists(), "{output}");
-            let kept = format!("run/kept-{}.snap", lab.state().header().unwrap().run);
-            assert_eq!(fs::read(lab.path(&kept)).ok(), is_down.then_some(snapshot));
+            assert_eq!(output.contains("no cluster serves"), is_down, "{output}");
+            let kept = fs::read(lab.path("run/backup.snap")).ok();
+            assert!(kept == is_down.then_some(snapshot), "{output}");
         });
     }
 }

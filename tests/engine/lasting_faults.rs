@@ -158,6 +158,30 @@ fn clients_are_served_although_any_call_of_the_outage_fails_for_good() {
 }
 
 #[test]
+fn run_in_a_pipeline_rolls_back_after_a_failure_that_loses_nothing() {
+    let runbook = "migrate-raft-direct";
+    let faults = Arc::new(Faults::count_records());
+    assert!(in_virtual_time(Lab::new(runbook, ONE).process(&faults)).is_finished());
+    let mut rolled_back = 0;
+    let calls = list_calls(&faults, "after the mark OutageStarted");
+    for (at, call) in calls.into_iter().step_by(5) {
+        let mut lab = Lab::new(runbook, ONE);
+        lab.consent = Consent::InPipeline;
+        in_virtual_time(async {
+            let ended = lab.process(&break_call(at, &call)).await;
+            sleep(Duration::from_secs(10)).await;
+            lab.check_source();
+            let state = lab.state();
+            let is_needed = ALWAYS_NEEDED.contains(&&*call) || NEEDED_TO_START.contains(&&*call);
+            let is_excused = state.may_have_client_writes() || is_needed;
+            assert!(is_served(&lab) || is_excused, "{call}: {}", ended.message());
+            rolled_back += usize::from(state.is_rolling_back() && is_served(&lab));
+        });
+    }
+    assert!(rolled_back > 1, "{rolled_back}");
+}
+
+#[test]
 fn clients_are_served_although_any_call_of_the_rollback_fails_for_good() {
     let stop_after = async |runbook, step| {
         let lab = Lab::new(runbook, ONE).ranged(None, Some(step));

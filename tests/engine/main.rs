@@ -22,6 +22,7 @@ mod key_files;
 mod lasting_faults;
 mod migrate_seal;
 mod migrate_vault;
+mod next_morning;
 mod operator;
 mod other_cluster;
 mod outside_changes;

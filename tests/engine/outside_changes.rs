@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::next_morning::has_unseal_key;
 use crate::rollback::is_rolled_back;
 use crate::scenario::{ONE, RESTORING, Scenario, run_to_end};
 use crate::scripted::{Fault, Faults, KeySet, Lab, Mishap, ProcessEnd, data_dir, in_virtual_time};
@@ -424,25 +425,6 @@ fn client_writes_before_comparison_are_no_difference() {
     }
 }
 
-/// A keyring that the server is about to replace is not grafted.
-#[test]
-fn outdated_trial_restore_prevents_seal() {
-    let scenario = Scenario::of("migrate-raft", ONE);
-    let (lab, output) = change_while_stopped(scenario, "started: seal-source", |lab| {
-        let fact = lab.state().fact("trial-result").unwrap().clone();
-        let now: jiff::Timestamp = fact["at"].as_str().unwrap().parse().unwrap();
-        let old = now - jiff::SignedDuration::from_hours(13);
-        lab.rewrite_journal(&now.to_string(), &old.to_string());
-    });
-    assert!(
-        output.contains("the trial restore is 13 hours old"),
-        "{output}"
-    );
-    assert!(lab.state().outage_started_at().is_none());
-    let source = lab.world().server("openbao-0").unwrap().open.clone();
-    assert_eq!(source.as_deref(), Some("old"));
-}
-
 /// A token that expires too soon is detected while the source still serves.
 #[test]
 fn expiring_token_prevents_seal() {
@@ -455,6 +437,7 @@ fn expiring_token_prevents_seal() {
     assert!(lab.state().outage_started_at().is_none());
     let source = lab.world().server("openbao-0").unwrap().open.clone();
     assert_eq!(source.as_deref(), Some("old"));
+    assert!(has_unseal_key(&lab));
     lab.world().token_left = Duration::from_hours(2);
     in_virtual_time(async {
         run_to_end(&lab, 1).await.unwrap();

@@ -56,15 +56,17 @@ pub fn schedule(host: &Container) {
     );
 }
 
-/// Lets the timer elapse, and expects a new snapshot in place of the last one.
+/// Lets the timer elapse, and expects a new snapshot beside the verified one and the first of a month.
 pub fn await_next(host: &Container) {
     host.shell(&format!(
-        "set -e; cd {DIRECTORY}; old=$(ls scheduled-*)
+        "set -e; cd {DIRECTORY}; before=$(ls scheduled-* | tail -n 1); start=${{before%-*}}-2001010
+         touch ${{start}}1T000000Z.snap ${{start}}2T000000Z.snap
          systemctl stop baoctl-backup-openbao.timer
          touch -d 2001-01-01 /var/lib/systemd/timers/stamp-baoctl-backup-openbao.timer
          systemctl start baoctl-backup-openbao.timer
-         timeout 90 sh -c \"while test -e $old; do sleep 0.2; done\"
-         test -e mine.snap; baoctl snapshot verify scheduled-*"
+         timeout 90 sh -c \"until ls scheduled-* | tail -n 1 | grep -qv $before; do sleep 0.2; done\"
+         test -e mine.snap -a -e $(cat .scheduled-*.verified) -a ! -e ${{start}}2T000000Z.snap
+         rm ${{start}}1T000000Z.snap; baoctl snapshot verify $(ls scheduled-* | tail -n 1)"
     ));
 }
 
@@ -110,7 +112,9 @@ fn full_timer_is_resumed_repeated_judged_by_its_times_paused_by_a_rollback_and_r
     // A lower number makes room before the job saves, here in vain.
     host.shell(
         "cd /var/lib/baoctl-backup-openbao; sed 's/^export KEEP=.*/KEEP=1/' save.sh >/root/save.sh
-         timeout 5 sh /root/save.sh; test $(ls /var/backups/openbao | wc -l) = 1",
+         cd /var/backups/openbao; start=$(ls | tail -n 1 | cut -c-18)-2001010
+         touch ${start}1T000000Z.snap ${start}2T000000Z.snap
+         timeout 5 sh /root/save.sh; test ! -e ${start}2T000000Z.snap && rm ${start}1T000000Z.snap",
     );
     baoctl(
         host,

@@ -15,12 +15,16 @@ const NAMES: [&str; 3] = ["bao-1", "bao-2", "bao-3"];
 const DATA: &str = "cd /opt/openbao/data && find . -path './raft-aside-*' -prune -o -print | sort";
 
 /// The machines, and a directory with the operator's `ssh` and keys.
+#[allow(clippy::struct_field_names, reason = "tests index its machines")]
 pub struct Machines {
     pub machines: Vec<Container>,
     pub own: tempfile::TempDir,
+    /// True if the commands that make a cluster get `--standby-reads`.
+    pub has_standby_reads: bool,
 }
 
 impl Machines {
+    /// Starts servers with a directory as their configuration. Their standbys answer reads.
     pub fn start() -> Self {
         // It also installs `ssh`.
         image();
@@ -68,6 +72,7 @@ impl Machines {
                 "cat >>/etc/hosts <<'END'\n{hosts}END
                  useradd --create-home --shell /bin/sh admin
                  echo 'admin ALL=(ALL) NOPASSWD:ALL' >/etc/sudoers.d/admin
+                 echo 'Defaults log_input, log_output, !compress_io' >>/etc/sudoers.d/admin
                  for home in /root /home/admin; do
                      mkdir -p $home/.ssh
                      echo '{public}' >$home/.ssh/authorized_keys
@@ -85,6 +90,19 @@ impl Machines {
         Self {
             machines: machines.into(),
             own,
+            has_standby_reads: true,
+        }
+    }
+
+    /// Starts each server with one file, as the packages do. No command needs a flag then.
+    pub fn use_one_file(&mut self) {
+        self.has_standby_reads = false;
+        for host in &self.machines {
+            host.shell(
+                "cd /etc/openbao; cat listener.hcl >>openbao.hcl; rm listener.hcl
+                 sed -i '/^ExecStart=/s|$|/openbao.hcl|' /etc/systemd/system/openbao.service
+                 systemctl daemon-reload; systemctl reset-failed; systemctl restart openbao",
+            );
         }
     }
 
@@ -92,6 +110,7 @@ impl Machines {
     pub fn command(&self, words: &[&str]) -> Vec<String> {
         let own = self.own.path().display();
         let path = format!("PATH={own}:{}", std::env::var("PATH").unwrap());
+        let state = format!("XDG_STATE_HOME={own}");
         let hosts = format!("--host={}", NAMES.join(","));
         let keys = format!("--keys-file={own}/keys.json");
         let answers = [&keys, "--yes", "--confirm-outage=openbao"];
@@ -101,9 +120,12 @@ impl Machines {
             "check" => &answers[..1],
             _ => &answers,
         };
+        let makes_cluster = ["check", "migrate-raft", "restore"].contains(&words[0]);
+        let has_flag = self.has_standby_reads && makes_cluster && !words.contains(&"--overwrite");
         let words = [
-            &["env", &path, BAOCTL],
+            &["env", &path, &state, BAOCTL],
             words,
+            &["--standby-reads"][..has_flag.into()],
             &[&hosts, "--unit=openbao"],
             answers,
         ]
@@ -131,6 +153,20 @@ impl Machines {
         let mut shell = vec!["sh", "-c", "echo $$ >$0; exec \"$@\"", &pid];
         shell.extend(command.iter().map(String::as_str));
         run_until(&shell, step, &["sh", "-c", &kill])
+    }
+
+    /// Checks that the record of `sudo` on the first machine has none of the operator's keys.
+    #[track_caller]
+    pub fn assert_sudo_has_no_keys(&self) {
+        let log = self.machines[0].shell(
+            "find /var/log/sudo-io -type f -size -1000k -name 'std*' -exec cat {} + | tr -cd ' -~'",
+        );
+        assert!(log.contains("/run/baoctl-keys-"), "{log}");
+        let keys = fs::read(self.own.path().join("keys.json")).unwrap();
+        let keys: Value = serde_json::from_slice(&keys).unwrap();
+        for secret in [&keys["unseal_keys_b64"][0], &keys["root_token"]] {
+            assert!(!log.contains(secret.as_str().unwrap()));
+        }
     }
 
     /// Returns configuration and data directory of each machine.
@@ -175,7 +211,12 @@ impl Machines {
 
 #[test]
 fn three_machines_become_one_cluster_and_return_byte_for_byte() {
-    let machines = Machines::start();
+    let mut machines = Machines::start();
+    // With a directory as its configuration, 2.6 lets standbys answer reads whatever that says.
+    machines.has_standby_reads = false;
+    let refusal = ["ignores `disable_standby_reads`", "--standby-reads"];
+    assert_ends(&machines.command(&["migrate-raft"]), 5, &refusal);
+    machines.use_one_file();
     machines.machines[0].shell(&format!(
         "{LOG_IN}\nhead -c 900000 /dev/urandom | base64 | bao write -address=https://127.0.0.1:8200 cubbyhole/large value=-"
     ));
@@ -213,10 +254,13 @@ fn three_machines_become_one_cluster_and_return_byte_for_byte() {
     }
     crate::assert_commands_ran();
     machines.assert_one_cluster();
+    machines.assert_sudo_has_no_keys();
     let status = machines.baoctl(&["status"]);
     assert_eq!(status.matches("finished").count(), 3, "{status}");
     let health = machines.baoctl(&["check"]);
     assert_eq!(health.matches("1 may fail").count(), 3, "{health}");
+    let forwarding = health.matches("standbys forward reads").count();
+    assert_eq!(forwarding, 2, "{health}");
     third.shell("grep -q max_entry_size /etc/openbao/openbao.hcl");
 
     // On its own, the first machine would leave two voters that serve clients.
@@ -301,7 +345,7 @@ fn full_machines_get_backups_and_new_keys_and_do_without_one_that_is_off() {
     let rotate = all.command(&["rotate-keys", "--shares=1", "--threshold=1"]);
     let said = assert_ends(&rotate, 0, &["the new shares are only on bao-"]);
     let own = all.own.path().display();
-    let copy = said.lines().last().unwrap();
+    let copy = said.lines().last().unwrap().replacen("baoctl", BAOCTL, 1);
     run(&["sh", "-ec", &format!("cd {own}; PATH={own}:$PATH; {copy}")]);
     let read = |name| {
         fs::read_to_string(all.own.path().join(name))
@@ -312,6 +356,7 @@ fn full_machines_get_backups_and_new_keys_and_do_without_one_that_is_off() {
     let mut keys = read("new-keys.json");
     keys["root_token"] = read("keys.json")["root_token"].take();
     fs::write(all.own.path().join("keys.json"), keys.to_string()).unwrap();
+    all.assert_sudo_has_no_keys();
 
     assert_ends(
         &all.command(&["report", "rotate-keys"]),

@@ -175,7 +175,7 @@ fn full_paused_container_and_a_typo_in_its_configuration_cost_no_store() {
     )
     .unwrap();
     run(&["podman", "stop", &server.0]);
-    let named = ["does not start with its configuration", "tpc"];
+    let named = ["keeps its store and its vote", "tpc"];
     files.assert_ends(&server, &["repair"], 5, &named);
     fs::write(files.path("openbao.hcl"), config).unwrap();
     files.assert_ends(&server, &["repair"], 0, &[]);

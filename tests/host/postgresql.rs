@@ -196,7 +196,7 @@ fn full_unit_on_postgresql_moves_to_raft_and_back() {
 }
 
 #[test]
-fn full_printed_query_shows_hidden_rows_and_few_connections_are_enough() {
+fn full_rows_that_the_copy_lacks_fail_the_run_and_few_connections_are_enough() {
     let host = start();
     let hidden = r"'kv/CORP\joe/db/pw'";
     host.shell(&format!(
@@ -210,31 +210,31 @@ fn full_printed_query_shows_hidden_rows_and_few_connections_are_enough() {
     host.shell(&format!(
         "echo 'BAO_PG_CONNECTION_URL={few}' >>/etc/openbao/openbao.env"
     ));
-    let count_rows = |said: &str| -> u64 {
-        let sql = said.split('`').find(|it| it.starts_with("SELECT")).unwrap();
-        query(&host, &sql.replace("\\\"", "\""))
-            .trim()
-            .parse()
-            .unwrap()
-    };
-    let said = assert_ends(
-        &host.command(&[&MIGRATE[..], &["--until=test-keys"]].concat()),
-        0,
-        &[],
-    );
-    assert!(
-        said.contains(&format!("the copy has {} entries", count_rows(&said) - 1)),
-        "{said}"
-    );
-
+    let until = [&MIGRATE[..], &["--until=test-keys"]].concat();
+    assert_says(&host, &until, 5, "/db/pw. Write each such secret");
     host.shell(&format!(
         "set -e; {LOG_IN}; bao write kv/joe/db/pw v=1; bao delete {hidden}"
     ));
-    let said = assert_ends(&host.command(&RESUME), 0, &["DROP TABLE"]);
-    assert!(
-        said.contains(&format!("` gives {}:", count_rows(&said))),
-        "{said}"
+    let resume = [&RESUME[..], &["--until=test-keys"]].concat();
+    assert_says(
+        &host,
+        &resume,
+        0,
+        "the table has no row that the server does not list",
     );
+
+    // A list takes this row for an empty directory, so only the count shows it.
+    query(
+        &host,
+        "insert into openbao_kv_store values ('/', '/sys/', 'late/', 'x')",
+    );
+    assert_says(&host, &RESUME, 1, "rows, but its copy has");
+    assert_serves(&host, "postgresql");
+    query(&host, "delete from openbao_kv_store where key = 'late/'");
+    // Since its restart, the server logs in with that role too.
+    query(&host, "alter role few connection limit -1");
+    let said = assert_ends(&host.command(&MIGRATE), 0, &["DROP TABLE"]);
+    assert!(!said.contains("SELECT"), "{said}");
     assert_serves(&host, "raft");
     assert!(is_locked(&host));
 }

@@ -48,9 +48,10 @@ fn finish_and_clean_up(host: &Container, state: &str) {
 #[test]
 fn full_released_migration_resumes_rolls_back_and_cleans_up() {
     let host = Container::start("released", "bao-1", true);
-    for state in ["midway", "finished"] {
+    let names = ["migrate-host", "62831938/migrate-host"].into_iter();
+    for (name, state) in names.flat_map(|it| [(it, "midway"), (it, "finished")]) {
         let reset = || {
-            unpack(&host, &format!("migrate-host.{state}"));
+            unpack(&host, &format!("{name}.{state}"));
             if state == "finished" {
                 host.shell(START);
                 host.shell(AWAIT_LEADER);
@@ -94,8 +95,14 @@ fn full_released_join_resumes_rolls_back_and_cleans_up() {
 
 #[test]
 fn full_released_timer_is_checked_and_replaced() {
+    for name in ["a1a95bef-schedules/host", "62831938/migrate-host.scheduled"] {
+        replace_timer(name);
+    }
+}
+
+fn replace_timer(name: &str) {
     let host = Container::start("released-timer", "bao-1", true);
-    unpack(&host, "a1a95bef-schedules/host");
+    unpack(&host, name);
     host.shell(START);
     host.shell(AWAIT_LEADER);
     host.shell("systemctl daemon-reload; systemctl start baoctl-backup-openbao.timer");
@@ -110,8 +117,8 @@ fn full_released_timer_is_checked_and_replaced() {
         &["today's shares open"],
     );
     assert_eq!(login(), before.0);
-    // The new job counts the old one's snapshot as its own.
-    assert!(snapshots() != before.1 && snapshots().lines().count() == 1);
+    // The old job's snapshot is the first of its month.
+    assert!(snapshots().starts_with(&before.1) && snapshots().lines().count() == 2);
     host.shell("test $(ls /etc/systemd/system/baoctl-*.timer | wc -l) = 1");
     finish_and_clean_up(&host, "finished");
 }

@@ -67,7 +67,7 @@ fn repair_as_printed(machines: &Machines, expected: &str) {
         .unwrap()
         .split_whitespace()
         .collect();
-    let mut words: Vec<&str> = check[..3].iter().map(String::as_str).collect();
+    let mut words: Vec<&str> = check[..4].iter().map(String::as_str).collect();
     words.extend(printed.iter().map(|it| it.trim_matches('\'')));
     words.extend(["--yes", "--confirm-outage=openbao"]);
     assert_ends(&words, 0, &[expected]);
@@ -200,6 +200,43 @@ fn full_closed_port_is_named_and_no_store_is_replaced_for_it() {
         }
         assert_eq!(process(), before);
     }
+    filter(machine, "delete table inet closed");
+    let repaired = machines.baoctl(&["repair"]);
+    assert!(!repaired.contains("move aside"), "{repaired}");
+    machines.assert_one_cluster();
+}
+
+#[test]
+fn full_certificates_that_are_not_reloaded_and_a_port_closed_to_its_own_machine_cost_no_store() {
+    let machines = start_cluster();
+    let list = |script: &str| -> Vec<String> {
+        let all = machines.machines.iter();
+        all.map(|it| it.shell(script)).collect()
+    };
+    let process = || list("systemctl show -P MainPID openbao; ls /opt/openbao/data");
+    let before = process();
+    list(
+        "cd /opt/openbao/tls; cp tls.crt /root/tls.crt
+         openssl req -x509 -key tls.key -subj /CN=renewed -days 2 >tls.crt",
+    );
+    let said = assert_ends(&machines.command(&["check"]), 5, &["cannot tell whether"]);
+    assert!(!said.contains("baoctl repair"), "{said}");
+    assert_ends(&machines.command(&["repair"]), 5, &["TLS failed", "reload"]);
+    assert_eq!(process(), before);
+    list("cat /root/tls.crt >/opt/openbao/tls/tls.crt");
+
+    // Its log has a failed handshake now, and its own connections to the others work.
+    let machine = list_followers(&machines)[0];
+    let stores = || list("ls -i /opt/openbao/data");
+    let before = stores();
+    let chain = "chain input { type filter hook input priority 0; tcp dport 8201 drop; };";
+    filter(machine, &format!("table inet closed {{ {chain} }}"));
+    std::thread::sleep(Duration::from_secs(10));
+    let repair =
+        "baoctl repair --platform=host --keys-file=/root/keys.json --yes --confirm-outage=openbao";
+    let kept = ["no store replaced"];
+    assert_ends(&machine.command(&["sh", "-c", repair]), 5, &kept);
+    assert_eq!(stores(), before);
     filter(machine, "delete table inet closed");
     let repaired = machines.baoctl(&["repair"]);
     assert!(!repaired.contains("move aside"), "{repaired}");

@@ -8,8 +8,6 @@ use crate::machine::{Container, NEWER_BAO, assert_ends, run};
 use crate::unit::{CONFIGURATION, assert_serves};
 use crate::unit_faults::{baoctl, start_host};
 
-const DROPPED: &str = "ignores `disable_standby_reads`";
-
 /// Replaces the program as a package does: a running server keeps its own.
 pub fn install(host: &Container, program: &str) {
     run(&["podman", "cp", program, &format!("{}:/usr/bin/new", host.0)]);
@@ -163,27 +161,10 @@ fn full_three_machines_get_a_seal_and_2_7_with_the_leader_last() {
 }
 
 #[test]
-fn full_three_machines_with_consistent_reads_return_and_get_a_schedule_a_seal_and_2_7() {
-    let all = Machines::start();
-    let before = all.observe();
-    let migrate = ["migrate-raft", "--consistent-reads"];
-    // These servers start with a directory, so 2.6.2 drops the setting.
-    for said in [all.baoctl(&migrate), all.baoctl(&["check"])] {
-        assert!(said.contains(DROPPED), "{said}");
-        assert!(!said.contains("read their own writes"), "{said}");
-    }
-    backup::baoctl(&all.machines[2], "backup /root/first", 0, &["saved"]);
-    all.roll_back(&before);
-
-    for host in &all.machines {
-        host.shell(
-            "cd /etc/openbao; cat listener.hcl >>openbao.hcl; rm listener.hcl
-             sed -i '/^ExecStart=/s|$|/openbao.hcl|' /etc/systemd/system/openbao.service
-             systemctl daemon-reload; systemctl restart openbao",
-        );
-    }
-    let said = all.baoctl(&[&migrate[..], &["--until=test-keys"]].concat());
-    assert!(!said.contains(DROPPED), "{said}");
+fn full_three_machines_with_consistent_reads_get_a_schedule_a_seal_and_2_7() {
+    let mut all = Machines::start();
+    all.use_one_file();
+    all.baoctl(&["migrate-raft", "--consistent-reads", "--until=test-keys"]);
     let said = all.baoctl(&["resume"]);
     assert_eq!(said.matches("none different").count(), 2, "{said}");
     let (leader, standby) = (&all.machines[0], &all.machines[2]);

@@ -122,8 +122,7 @@ fn trial_unit_is_like_the_real_one_and_read_only_configuration_stops_no_rollback
     host.shell("! (ls /run /run/systemd/system /var/lib; systemctl --all) | grep baoctl-trial");
 
     host.shell(read_only);
-    baoctl(&host, "resume", 1, &["Read-only"]);
-    baoctl(&host, "rollback", 0, &[]);
+    baoctl(&host, "resume", 1, &["Read-only", "rolled back"]);
     assert_serves(&host, "file");
 }
 

@@ -90,7 +90,7 @@ fn full_run_finishes_with_a_paused_leader_in_each_step() {
 #[test]
 fn full_comparison_is_repeated_with_the_next_leader() {
     let target = TestTarget::new();
-    let mut run = target.start(&["rehearse", "--entries", "3000"]);
+    let mut run = target.start(&["rehearse", "--entries", "3000", "--standby-reads"]);
     run.until_action("verify", "compare-entries");
     // Once it has the leader's snapshot, the election makes that of a follower differ.
     for _ in 0..2 {

@@ -11,9 +11,7 @@ use proptest::sample::select;
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 use serde_json::{Value, json};
 
-use crate::target::{
-    MIGRATE, RESUME, ROLLBACK, TestTarget, assert_back, assert_compared_on, files, wait,
-};
+use crate::target::{MIGRATE, RESUME, TestTarget, assert_back, assert_compared_on, files, wait};
 use crate::{pebbledb, work};
 
 const FIRST: &str = "openbao-0";
@@ -73,9 +71,8 @@ fn copy_without_the_key_of_a_ca_fails_and_rolls_back_without_loss() {
     let output = target.run(&[&MIGRATE[..], &OFFLINE].concat());
     output
         .expect_code(1)
-        .expect_words(&["missing in shop/ (pki)"]);
+        .expect_words(&["missing in shop/ (pki)", "all changes are rolled back"]);
     assert!(!wait(target.platform().volume(FIRST)).unwrap().raft_files);
-    target.run(&ROLLBACK).expect_code(0);
     assert_back(&target);
     let keys = call(&target, "LIST", "shop/keys", &Value::Null);
     assert_eq!(keys["data"]["keys"].as_array().unwrap().len(), 1);
@@ -90,7 +87,7 @@ fn lost_secrets_fail_the_run_and_deleted_ones_are_reported_by_mount() {
         }
     };
     each_secret("POST");
-    let output = target.run(&[&MIGRATE[..], &OFFLINE].concat());
+    let output = target.run(&[&MIGRATE[..], &OFFLINE, &["--no-rollback"]].concat());
     output
         .expect_code(1)
         .expect_words(&["25 missing in shop/ (kv)"]);
@@ -136,7 +133,8 @@ fn any_dropped_or_altered_entry_of_a_migrated_store_is_named() {
         };
         damage_copy(&target, &format!("{command} '{path}'"));
         let named = format!("{} {how}", path_to_key(&path).unwrap().unwrap());
-        target.run(&RESUME).expect_code(1).expect_words(&[&named]);
+        let output = target.run(&[&RESUME[..], &["--no-rollback"]].concat());
+        output.expect_code(1).expect_words(&[&named]);
         Ok(())
     });
     tried.unwrap();

@@ -1,8 +1,13 @@
 //! `baoctl check` on a cluster on Raft.
 
-use serde_json::json;
+use baoctl::platform::prelude::*;
+use serde_json::{Value, json};
 
-use crate::target::{MIGRATE, TestTarget, files, signal, soon};
+use crate::behaviour::armed;
+use crate::exact::call;
+use crate::target::{MIGRATE, TestTarget, files, signal, soon, wait};
+
+const FIRST: &str = "openbao-0";
 
 /// Returns the checks as `status id: message`, one on each line.
 fn check(target: &TestTarget, flags: &[&str], code: i32) -> String {
@@ -25,7 +30,13 @@ fn assert_has(found: &str, lines: &[&str]) {
 fn check_tells_a_healthy_cluster_from_wrong_keys_a_lost_member_and_a_lost_quorum() {
     let target = TestTarget::with_source(&["--entries", "30"]);
     target
-        .run(&[&MIGRATE[..], &["--runbook=migrate-raft-direct"]].concat())
+        .run(
+            &[
+                &MIGRATE[..],
+                &["--runbook=migrate-raft-direct", "--standby-reads"],
+            ]
+            .concat(),
+        )
         .expect_code(0)
         .expect_words(&["addresses that answer: listener http://127.0.0.1:"]);
     let run_files = || files(target.journal().parent().unwrap());
@@ -63,6 +74,39 @@ fn check_tells_a_healthy_cluster_from_wrong_keys_a_lost_member_and_a_lost_quorum
         &["fail keys-token"],
     );
 
+    let secret = target.work().join("secrets/openbao-unseal.json");
+    let (token, whole) = (target.token(), std::fs::read(&secret).unwrap());
+    let shares = target.keys_file("");
+    std::fs::write(&secret, "{}").unwrap();
+    let unchecked = |output: crate::target::CommandOutput, why| {
+        output
+            .expect_code(5)
+            .expect_words(&["could not check", why]);
+    };
+    unchecked(
+        target.run(&["check", "--keys-file", &shares]),
+        "there is no token",
+    );
+    let with_token = |args: &[&str]| {
+        let output = target
+            .command(args)
+            .env("BAO_TOKEN", &token)
+            .output()
+            .unwrap();
+        (
+            output.status.code(),
+            String::from_utf8(output.stdout).unwrap(),
+        )
+    };
+    let (code, said) = with_token(&["check"]);
+    assert!(
+        code == Some(5) && said.contains("could not check"),
+        "{said}"
+    );
+    let (code, said) = with_token(&["check", "--skip-entries"]);
+    assert!(code == Some(0) && !said.contains("is healthy"), "{said}");
+    std::fs::write(&secret, whole).unwrap();
+
     let leader = target.leader();
     let mut followers = (0..3)
         .map(|it| format!("openbao-{it}"))
@@ -82,4 +126,67 @@ fn check_tells_a_healthy_cluster_from_wrong_keys_a_lost_member_and_a_lost_quorum
         let found = check(&target, &[], 5);
         found.contains("fail raft-leader") && !found.contains("pass raft-addresses")
     });
+}
+
+#[test]
+fn full_damaged_entry_and_old_key_of_a_seal_are_found_by_check_and_repair() {
+    let seal = crate::seals::Seal::of_file();
+    let target = seal.source();
+    let consent = ["--yes", "--confirm-outage=local"];
+    let run = |args: &[&str]| target.run(&[args, &consent].concat());
+    run(&["migrate-raft", "--voters=1"]).expect_code(0);
+    for name in ["victim", "sound"] {
+        call(&target, "POST", &format!("legacy/{name}"), &json!({"v": 1}));
+    }
+    let restart = |between: &dyn Fn()| {
+        wait(target.platform().kill_now(FIRST)).unwrap();
+        between();
+        wait(target.platform().start_server(FIRST, &armed())).unwrap();
+        target.leader();
+    };
+    restart(&|| {
+        let store = target.work().join("nodes/openbao-0/data/vault.db");
+        let (mut bytes, name) = (std::fs::read(&store).unwrap(), b"/victim\0\0\0");
+        for at in 0..bytes.len() - 40 {
+            bytes[at + 30] ^= u8::from(bytes[at..].starts_with(name));
+        }
+        std::fs::write(&store, bytes).unwrap();
+    });
+    let damage = "/victim\" is damaged";
+    target
+        .run(&["check"])
+        .expect_code(5)
+        .expect_words(&[damage, "next, to repair it"]);
+    run(&["repair"]).expect_code(5).expect_words(&[damage]);
+    run(&["repair", "--lose-entries"]).expect_code(0);
+    call(&target, "GET", "legacy/sound", &Value::Null);
+    assert_has(&check(&target, &[], 0), &["pass raft-entries"]);
+
+    // Without recovery keys the server does not encrypt its root key again.
+    let (old, new) = (seal.server.path("seal.key"), target.path("new.key"));
+    std::fs::write(&new, [9; 32]).unwrap();
+    let set_seal = |more: &str| {
+        let file = target.work().join("local.json");
+        let mut release: Value = std::fs::read_to_string(&file).unwrap().parse().unwrap();
+        let key = format!(
+            "current_key_id = \"two\"\ncurrent_key = \"file://{}\"",
+            new.display()
+        );
+        release["seal"] = json!(format!("seal \"static\" {{\n{key}\n{more}\n}}\n"));
+        std::fs::write(file, release.to_string()).unwrap();
+    };
+    let previous = format!(
+        "previous_key_id = \"one\"\nprevious_key = \"file://{}\"",
+        old.display()
+    );
+    restart(&|| set_seal(&previous));
+    let named = "opens only with the seal's key \"one\"";
+    let saved = target.path("saved");
+    for args in [&["check"][..], &["backup", saved.to_str().unwrap()]] {
+        target.run(args).expect_code(0).expect_words(&[named]);
+    }
+    set_seal("");
+    assert_has(&check(&target, &[], 5), &["fail keys-seal"]);
+    call(&target, "POST", "sys/rotate/root", &json!({}));
+    assert!(!check(&target, &[], 0).contains("keys-seal"));
 }

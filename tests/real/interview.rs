@@ -130,11 +130,7 @@ impl KeylessSource {
 #[test]
 fn wrong_share_and_escape_change_nothing() {
     let source = KeylessSource::new();
-    let direct = [
-        "migrate-raft",
-        "--runbook=migrate-raft-direct",
-        "--consistent-reads",
-    ];
+    let direct = ["migrate-raft", "--runbook=migrate-raft-direct"];
     let mut session = source.start(&direct);
     let at = session.expect(0, "baoctl needs 3 of 5 unseal shares and a token.");
     let at = session.choose(at, KEYS, "type them now");
@@ -188,8 +184,7 @@ fn dry_run_asks_for_a_file_of_keys_and_ends_with_one_screen() {
     let at = session.expect(at, "cannot open that file");
     let at = session.reply(at, "File with the keys", "~/my keys");
     let at = session.choose(at, "Which route?", "migrate-raft ");
-    let at = session.choose(at, "own writes?", "yes");
-    let at = session.expect(at, "/my keys' --runbook migrate-raft --consistent-reads");
+    let at = session.expect(at, "/my keys' --runbook migrate-raft");
     session.expect(at, "leave out --dry-run");
     assert_eq!(session.end(), 0);
     let screen = session.assert_fits("dry run: nothing was changed", "leave out --dry-run");
@@ -211,7 +206,6 @@ fn nine_steps_with_typed_keys_are_resumed_and_each_screen_fits() {
     let at = first.choose(0, KEYS, "type them now");
     let at = source.type_keys(&mut first, at, shares);
     let at = first.choose(at, "Which route?", "migrate-raft ");
-    let at = first.choose(at, "own writes?", "no");
     let at = first.expect(at, "--ask-keys --runbook migrate-raft\r");
     let at = first.reply(at, "[y/N]", "y");
     let at = first.expect(at, "Type local to confirm");
@@ -232,7 +226,7 @@ fn nine_steps_with_typed_keys_are_resumed_and_each_screen_fits() {
     assert!(plan.contains("It ends in step restore"), "{plan}");
     let consent = first.assert_fits("? switch", "Type local to confirm");
     assert!(
-        consent.contains("warning of release-reads") && consent.contains("of the checks"),
+        !consent.contains("release-reads") && consent.contains("of the checks"),
         "{consent}"
     );
     first.press(CTRL_C);

@@ -39,9 +39,11 @@ mod postgres;
 mod printed;
 #[path = "../processes/mod.rs"]
 mod processes;
+mod pruning;
 #[path = "../terminal/mod.rs"]
 mod pty;
 mod released;
+mod replay;
 mod rescue;
 mod reseed;
 mod restore;

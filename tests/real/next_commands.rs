@@ -128,7 +128,7 @@ fn suggested_faster_runbook_keeps_voters_and_keys() {
 fn plain_rollback_follows_an_unseal_that_failed() {
     let target = source();
     edit_at_start(&target, "/^cluster_addr/s/127.0.0.1/0.0.0.0/");
-    let failed = target.run(&[&MIGRATE[..], &SINGLE].concat());
+    let failed = target.run(&[&MIGRATE[..], &SINGLE, &["--no-rollback"]].concat());
     failed.expect_code(1).expect_words(&["migrate: unseal: "]);
     type_command(&find_next(&failed, " rollback "), CONSENT).expect_code(0);
     assert_back(&target);
@@ -183,7 +183,7 @@ fn status_says_that_a_source_serves_which_something_else_unsealed() {
     let status = target.run(&["status"]);
     let text = &status.expect_words(&[serves, "next: `baoctl rollback"]).out;
     assert!(!text.contains(down) && !text.contains("so far"), "{text}");
-    let failed = target.run(&[&RESUME[..], &["--json"]].concat());
+    let failed = target.run(&[&RESUME[..], &["--json", "--no-rollback"]].concat());
     failed.expect_code(1).expect_words(&[serves]);
     type_command(&find_next(&failed, "baoctl"), CONSENT).expect_code(0);
     assert_back(&target);

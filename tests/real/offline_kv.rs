@@ -231,9 +231,10 @@ fn secrets_in_each_kind_of_copy_read_as_from_the_server() {
 
     server.assert_same(&server.migrate(), &answers);
     // The old data has the migration lock now.
-    let old = server.read("get", &data, &["one/app"]);
-    old.expect_code(0)
-        .expect_words(&[CANARY, "the old file storage"]);
+    let new = server.read("get", &data, &["one/app"]);
+    new.expect_code(0).expect_words(&[CANARY, "vault.db"]);
+    let old = server.read("get", &data, &["one/app", "--old-files"]);
+    old.expect_code(0).expect_words(&[CANARY]);
 }
 
 #[test]

@@ -5,14 +5,16 @@ use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use crate::behaviour::armed;
 use crate::target::{
-    MIGRATE, ROLLBACK, Running, SIGKILL, TestTarget, WORD, assert_back, assert_compared, files,
-    soon, wait,
+    MIGRATE, RESUME, ROLLBACK, Running, SIGKILL, TestTarget, WORD, assert_back, assert_compared,
+    files, soon, wait,
 };
 use baoctl::model::{SilentMeter, StorageKind};
 use baoctl::platform::prelude::*;
-use baoctl::platform::{PEBBLEDB_LOCK, local::find_bao};
+use baoctl::platform::{PEBBLEDB_LOCK, SecretName, local::find_bao};
 use baoctl::storage::{DigestList, DigestSource, SourceState};
+use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 
 /// Member with the store.
@@ -231,4 +233,41 @@ fn bao_version_without_the_storage_type_is_refused() {
             .expect_words(&["does not support", "name another program with --bao"]);
         assert!(!target.work().exists());
     }
+}
+
+#[test]
+fn write_to_a_source_that_others_unsealed_fails_the_run_and_survives_the_rollback() {
+    let target = source("20");
+    let (keys, token) = (target.keys(SecretName::Unseal).unwrap(), target.token());
+    let action = "      - replace-source: {}\n";
+    let step = "  - id: rest\n    title: The rest\n    rollback: possible\n    actions:\n";
+    let text = include_str!("../../runbooks/migrate-raft-fast.yaml");
+    let book = target.path("own.yaml");
+    std::fs::write(&book, text.replace(action, &format!("{step}{action}"))).unwrap();
+    let own = [
+        "--voters=1",
+        "--runbook",
+        book.to_str().unwrap(),
+        "--until=switch",
+    ];
+    target.run(&[&MIGRATE[..], &own].concat()).expect_code(9);
+
+    let share = json!({"key": keys.shares[0].expose_secret()});
+    assert_eq!(target.send("PUT", FIRST, "sys/unseal", "", &share), 200);
+    for (path, body) in [
+        ("sys/mounts/late", json!({"type": "kv"})),
+        ("late/a", json!({"v": "kept"})),
+    ] {
+        assert_eq!(target.send("PUT", FIRST, path, &token, &body), 204);
+    }
+    wait(target.platform().restart_server(FIRST, &armed())).unwrap();
+    target
+        .run(&RESUME)
+        .expect_code(1)
+        .expect_words(&["changed after it was copied"]);
+    target.run(&ROLLBACK).expect_code(0);
+    assert_eq!(
+        target.ask("GET", FIRST, "late/a", &token, &json!({})).1["data"]["v"],
+        "kept"
+    );
 }

@@ -1,5 +1,7 @@
 //! A server on file storage that an upgrade to OpenBao 2.7 has stopped.
 
+mod damaged_source;
+
 use std::fs;
 
 use baoctl::bao::Node;

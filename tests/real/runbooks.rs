@@ -191,8 +191,8 @@ fn assert_unfit_input_is_refused(target: &TestTarget, data: &Path, keys: &Path) 
         .run(&[&["rehearse"][..], &given].concat())
         .expect_code(5)
         .expect_words(&[&format!(
-            "next: baoctl rehearse {} --keys-file FILE --discard --work-dir",
-            junk.join(" ")
+            "next: baoctl rehearse {} --discard --work-dir",
+            given.join(" ")
         )]);
     std::fs::remove_dir_all(target.work()).unwrap();
 }

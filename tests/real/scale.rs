@@ -55,7 +55,9 @@ fn single_voter_gets_two_members_and_loses_them_in_a_rollback() {
         target.send("PUT", "openbao-0", path, &target.token(), &json!({}));
         std::thread::sleep(std::time::Duration::from_secs(2));
     }
-    target.run(&ROLLBACK).expect_code(0);
+    target
+        .run(&[&ROLLBACK[..], &["scale"]].concat())
+        .expect_code(0);
     assert_eq!(
         wait(target.node("openbao-0").health()).unwrap(),
         Health::Active

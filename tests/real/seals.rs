@@ -1,7 +1,7 @@
 //! Real seals for servers that unseal themselves, and a client that writes all the time.
 
 use std::fs;
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -88,7 +88,7 @@ impl Seal {
                 .spawn()
                 .unwrap(),
         );
-        soon("moto", || TcpStream::connect(address).is_ok());
+        await_moto(&address.to_string());
         let create = plain_client()
             .post(format!("http://{address}/"))
             .header(
@@ -184,4 +184,12 @@ pub fn with_writer<T: Send>(target: &TestTarget, work: impl FnOnce() -> T + Send
         assert!(found.contains(&json!(number)), "write {number} is lost");
     }
     result
+}
+
+/// Waits until `moto` answers. An open port alone does not show that.
+pub fn await_moto(address: &str) {
+    soon("moto", || {
+        let request = plain_client().get(format!("http://{address}/moto-api/data.json"));
+        wait(async { request.send().await }).is_ok_and(|it| it.status().is_success())
+    });
 }

@@ -161,7 +161,7 @@ fn full_snapshot_is_rehearsed_and_restores_a_lost_cluster() {
     own.run(&restore)
         .expect_code(5)
         .expect_words(&["the cluster of the last run still exists", serves]);
-    let rollback = own.run(&["rollback", "--dry-run", "--lose-writes"]);
+    let rollback = own.run(&["rollback", "migrate-raft", "--dry-run", "--lose-writes"]);
     rollback.expect_code(0);
     cluster.assert_data(own);
 

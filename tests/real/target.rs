@@ -148,9 +148,13 @@ impl TestTarget {
         i32::try_from(record["pid"].as_i64().unwrap()).unwrap()
     }
 
-    /// Returns the keys in a Secret.
+    /// Returns the keys in a Secret. A rehearsal on a copy has those of its keys file.
     pub fn keys(&self, name: SecretName) -> Option<Keys> {
-        let mut secret = wait(self.platform().secret(name)).unwrap()?;
+        let Some(mut secret) = wait(self.platform().secret(name)).unwrap() else {
+            let file = self.platform().keys_file();
+            let file = file.filter(|_| name == SecretName::Unseal)?;
+            return Keys::read(std::fs::File::open(file).unwrap()).ok();
+        };
         Keys::from_secret(&secret).or_else(|| {
             let (shares, token) = (Vec::new(), secret.remove("root-token")?);
             let stanzas = wait(self.platform().release()).ok()?.foreign_stanzas;
@@ -161,7 +165,9 @@ impl TestTarget {
     /// Returns the token in the unseal Secret.
     pub fn token(&self) -> String {
         let secret = wait(self.platform().secret(SecretName::Unseal)).unwrap();
-        secret.unwrap()["root-token"].expose_secret().to_owned()
+        let token = secret.map(|it| it["root-token"].clone());
+        let token = token.unwrap_or_else(|| self.keys(SecretName::Unseal).unwrap().token);
+        token.expose_secret().to_owned()
     }
 
     /// Writes a keys file with the unseal shares and this token, and returns its path.

@@ -39,7 +39,6 @@ fn assert_finished(target: &TestTarget) {
 const FAST: [&str; 2] = ["--runbook", "migrate-raft-fast"];
 
 const ROUTE: &str = "Which route?";
-const READS: &str = "Should clients read their own writes?";
 
 #[test]
 fn first_question_offers_the_routes_unless_a_flag_answers() {
@@ -50,15 +49,14 @@ fn first_question_offers_the_routes_unless_a_flag_answers() {
     session.press(ESCAPE);
     session.expect(at, "you gave no answer");
     assert_eq!(session.end(), 3);
-    for (flags, reads, runbook) in [
-        (&[][..], Some("yes"), "migrate-raft-direct"),
-        (&[], Some("no"), "migrate-raft-fast"),
-        (&["--yes"], None, "migrate-raft"),
+    for (flags, runbook) in [
+        (&[][..], "migrate-raft-direct"),
+        (&["--standby-reads"], "migrate-raft-fast"),
+        (&["--yes", "--consistent-reads"], "migrate-raft"),
     ] {
         let mut session = Session::start(&target, &[&args, flags].concat());
-        if let Some(reads) = reads {
-            let at = session.choose(0, ROUTE, runbook);
-            session.choose(at, READS, reads);
+        if !flags.contains(&"--yes") {
+            session.choose(0, ROUTE, runbook);
         }
         session.expect(0, "stopped after step `backup`");
         assert_eq!(session.end(), 0);
@@ -66,7 +64,7 @@ fn first_question_offers_the_routes_unless_a_flag_answers() {
         let inputs = &state.header().unwrap().inputs;
         assert_eq!(
             inputs.contains_key("consistent-reads"),
-            reads == Some("yes")
+            !flags.contains(&"--standby-reads")
         );
         target
             .run(&["status"])
@@ -83,8 +81,7 @@ fn signal_at_a_question_restores_the_terminal_settings() {
         (&["--ask-keys", "--yes"], "unseal share 1 of 1", 15),
         (&[], ROUTE, 2),
         (&[], ROUTE, 15),
-        (&FAST, READS, 2),
-        (&[FAST[0], FAST[1], "--consistent-reads"], "[y/N]", 15),
+        (&FAST, "[y/N]", 15),
     ] {
         let args = [&["migrate-raft", "--platform", "local"], args].concat();
         let before = open_terminal().master.get_termios().unwrap();
@@ -108,9 +105,9 @@ fn signal_at_a_question_restores_the_terminal_settings() {
 #[test]
 fn declined_outage_leaves_the_source_serving() {
     let target = TestTarget::with_source(&["--entries", "50"]);
-    let mut session = Session::start(&target, &["migrate-raft", "--platform", "local"]);
-    let at = session.choose(0, ROUTE, "migrate-raft ");
-    session.choose(at, READS, "no");
+    let migrate = ["migrate-raft", "--platform=local", "--standby-reads"];
+    let mut session = Session::start(&target, &migrate);
+    session.choose(0, ROUTE, "migrate-raft ");
     let at = session.expect(0, "Plan");
     let at = session.expect(at, "once: never");
     // Backups need no confirmation; the trial restore changes a scratch node.

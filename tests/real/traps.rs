@@ -339,7 +339,7 @@ fn change_of_the_data_directory_after_its_copy_is_detected() {
     fs::write(&victim, [file.as_slice(), b"\n"].concat()).unwrap();
     fs::remove_file(target.work().join("run/final.snap")).unwrap();
     target
-        .run(&RESUME)
+        .run(&[&RESUME[..], &["--no-rollback"]].concat())
         .expect_code(1)
         .expect_words(&["after the seal. Nothing was copied"]);
     fs::write(&victim, file).unwrap();
@@ -375,7 +375,7 @@ fn rotated_keyring_needs_no_second_trial_restore() {
 /// A standby sends a snapshot of its own store.
 #[test]
 fn each_voter_is_compared_with_its_own_snapshot() {
-    let target = TestTarget::until("restore", &[]);
+    let target = TestTarget::until("restore", &["--standby-reads"]);
     let snapshots = |member: &String| {
         let log = fs::read_to_string(target.log(member)).unwrap();
         log.matches("starting snapshot up to").count()

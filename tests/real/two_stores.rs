@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use baoctl::bao::Node;
 use baoctl::platform::prelude::*;
+use baoctl::storage::data_dir::encode;
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 
@@ -166,6 +167,20 @@ fn full_initialised_store_is_kept_through_kills_and_rollbacks() {
     .expect_code(0)
     .expect_words(&["kept"]);
     roll_back();
+
+    // The cleanup deletes the Secret with the only key of what was saved.
+    target.run(&migrate).expect_code(0);
+    let cleanup = ["cleanup", "--grace=0s", "--confirm-outage=local", &old];
+    target.run(&cleanup).expect_code(0);
+    let state = baoctl::journal::read(&target.journal()).unwrap();
+    let saved = state.fact("stopped-cluster").unwrap()["snapshot"].as_str();
+    let keys = format!(
+        "--keys-file={}",
+        saved.unwrap().replace(".tar", "-keys.json")
+    );
+    baoctl(&["snapshot", "get", saved.unwrap(), "new/secret", &keys])
+        .expect_code(0)
+        .expect_words(&["kept"]);
 }
 
 #[test]
@@ -190,7 +205,7 @@ fn full_store_that_got_the_data_by_hand_moves_and_the_old_files_are_named() {
         .expect_words(&named);
     assert_has_new_secret(&target, &target.token());
     let old = ["audit", "auth", "core", "logical", "namespaces", "sys"];
-    let hint = format!("move only its directories {}", old.join(", "));
+    let hint = format!("Move only its directories {}", old.join(", "));
     target
         .run(&["check"])
         .expect_code(0)
@@ -203,6 +218,118 @@ fn full_store_that_got_the_data_by_hand_moves_and_the_old_files_are_named() {
     after.expect_code(0);
     assert!(!(after.out + &after.err).contains("data-other-store"));
     assert_has_new_secret(&target, &target.token());
+}
+
+/// Copies the data directory by hand into a store in it.
+fn copy_by_hand(target: &TestTarget, storage: &str, is_whole: bool) {
+    wait(target.platform().kill_now(FIRST)).unwrap();
+    // A copy that ends early lacks the last keys, and those are below `sys/`.
+    let (sys, aside) = (data(target).join("sys"), target.path("sys"));
+    if !is_whole {
+        fs::rename(&sys, &aside).unwrap();
+    }
+    let local: Value =
+        serde_json::from_slice(&fs::read(target.work().join("local.json")).unwrap()).unwrap();
+    let moved = data(target).join("../moved");
+    fs::create_dir(&moved).unwrap();
+    let (id, port) = (
+        if storage == "raft" {
+            "node_id = \"openbao-0\""
+        } else {
+            ""
+        },
+        &local["members"][0]["cluster_port"],
+    );
+    migrate_by_hand(
+        target,
+        &format!(
+            "storage_source \"file\" {{ path = \".\" }}\ncluster_addr = \"https://127.0.0.1:{port}\"\n\
+             storage_destination \"{storage}\" {{\npath = \"../moved\"\n{id}\n}}"
+        ),
+    );
+    if !is_whole {
+        fs::rename(&aside, &sys).unwrap();
+    }
+    if storage == "raft" {
+        for name in ["vault.db", "raft"] {
+            fs::rename(moved.join(name), data(target).join(name)).unwrap();
+        }
+    } else {
+        fs::rename(moved, data(target).join(storage)).unwrap();
+    }
+}
+
+/// Lets the server run on the copy, and waits until it is active.
+fn serve_copy(target: &TestTarget, storage: &str) {
+    wait(target.platform().kill_now(FIRST)).unwrap();
+    configure(target, ["file", storage], &bao());
+    restart(target);
+    unseal(target);
+    target.leader();
+}
+
+#[test]
+fn full_later_writes_of_the_files_are_counted_and_the_operator_says_which_store_counts() {
+    for storage in ["pebbledb", "raft"] {
+        let target = TestTarget::with_source(&["--entries", "20"]);
+        let token = target.token();
+        copy_by_hand(&target, storage, true);
+        restart(&target);
+        unseal(&target);
+        write_new_secret(&target, &token);
+        serve_copy(&target, storage);
+        let counted = "it lacks 1 entry, has other values in 0 entries";
+        let checked = target.run(&["check"]);
+        checked.expect_code(5).expect_words(&[counted]);
+        assert!(!(checked.out + &checked.err).contains("off the volume"));
+        let (migrate, flag) = (
+            [&MIGRATE[..], &DIRECT].concat(),
+            format!("--lose-writes-of {storage}"),
+        );
+        target
+            .run(&migrate)
+            .expect_code(5)
+            .expect_words(&[counted, &flag]);
+        if storage == "pebbledb" {
+            let other = ["--dry-run", "--lose-writes-of=file"];
+            let words = ["which this run does not move", "keep it"];
+            target
+                .run(&[&migrate[..], &other].concat())
+                .expect_code(0)
+                .expect_words(&words);
+        }
+        target
+            .run(&[&migrate[..], &["--lose-writes-of", storage]].concat())
+            .expect_code(0);
+        assert_has_new_secret(&target, &token);
+    }
+}
+
+#[test]
+fn full_incomplete_copy_is_kept_aside_and_the_lock_of_a_killed_one_is_named() {
+    for storage in ["pebbledb", "raft"] {
+        let target = TestTarget::with_source(&["--entries", "20"]);
+        copy_by_hand(&target, storage, false);
+        let lock = data(&target).join("core/_migration");
+        fs::write(&lock, encode(br#"{"start":"2026-01-02T03:04:05Z"}"#)).unwrap();
+        let whole = "The data directory is the whole data";
+        let checked = target.run(&["check"]);
+        checked.expect_code(5).expect_words(&[whole]);
+        assert!(!(checked.out + &checked.err).contains("set back"));
+
+        serve_copy(&target, storage);
+        let incomplete = "is an incomplete copy";
+        target
+            .run(&["check"])
+            .expect_code(5)
+            .expect_words(&[whole, incomplete]);
+        fs::remove_file(lock).unwrap();
+        target
+            .run(&[&MIGRATE[..], &DIRECT].concat())
+            .expect_code(0)
+            .expect_words(&[incomplete, "other-cluster-"]);
+        target.assert_data(FIRST);
+    }
 }
 
 #[test]

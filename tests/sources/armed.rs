@@ -30,7 +30,9 @@ fn only_the_sample_servers_backups_and_unseals_are_changed_without_a_journal() {
         }
         let text = fs::read_to_string(&file).unwrap();
         let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
-        let is_backup = name.with_extension("").starts_with("cli/backup");
+        // `check` verifies a snapshot as `backup` does, on a scratch server.
+        let is_backup =
+            name.with_extension("").starts_with("cli/backup") || name == Path::new("cli/check.rs");
         assert!(
             (is_backup || !code.contains("Armed::for_backup"))
                 && (name == Path::new("cli/repair/unseal.rs")

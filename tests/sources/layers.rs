@@ -289,8 +289,15 @@ fn each_directory_of_gitops_imports_only_those_below_it() {
 fn only_the_ui_prints() {
     let macros = ["println!", "print!", "eprintln!", "eprint!", "dbg!"];
     let handles = ["stdout()", "stderr()"];
-    // Not for people at a terminal: what a package is made of, and a socket to the first terminal.
-    let exceptions = ["cli/man.rs", "cli/completions.rs", "attach/process.rs"].map(Path::new);
+    // Not for people at a terminal: what a package is made of, a socket to the first terminal, and
+    // the encrypted pipe to another machine.
+    let exceptions = [
+        "cli/man.rs",
+        "cli/completions.rs",
+        "attach/process.rs",
+        "cli/hosts/transfer.rs",
+    ]
+    .map(Path::new);
     for (file, code) in sources() {
         if layer(&file) == "ui" {
             continue;

@@ -10,8 +10,9 @@ use super::find_service_obstacle;
 use crate::action::prelude::*;
 use crate::action::support::run_files::SealedCopyFiles;
 use crate::action::support::source::read_manifest;
+use crate::context::last_copy::is_of_clients;
 use crate::platform::{PEBBLEDB_LOCK, is_pebbledb_file};
-use crate::storage::key::{key_to_path, path_to_key, split};
+use crate::storage::key::{TEMP_SUFFIX, key_to_path, path_to_key, split};
 use crate::storage::{Digest, DigestList, SourceState};
 
 /// Removes the files as they were sealed.
@@ -20,6 +21,8 @@ use crate::storage::{Digest, DigestList, SourceState};
 /// which a Job could initialise.
 pub struct RemoveSourceData;
 
+/// The directories in which a server writes for clients. Others may hold an operator's copy of the data.
+const AREAS: [&str; 4] = ["auth/", "logical/", "namespaces/", "sys/"];
 /// Files that a message names.
 const NAMED: usize = 20;
 
@@ -41,6 +44,8 @@ struct SourceFiles {
     others: Vec<String>,
     /// Migration locks of the source's store and of its copies, if they cannot be told apart.
     ambiguous: Vec<String>,
+    /// True if a server has written to the data directory since the seal. All of it stays then.
+    has_later_writes: bool,
 }
 
 impl SourceFiles {
@@ -63,7 +68,23 @@ impl SourceFiles {
             let key = path_to_key(path).ok().flatten();
             key.is_some_and(|key| sealed.get(&key) == Some(*digest))
         };
-        Ok(Self::sort("data directory", found, lock, is_known))
+        let is_later_write = |(path, digest): (&String, &Digest)| {
+            let key = path_to_key(path).ok().flatten();
+            let is_entry = |it: String| {
+                AREAS.iter().any(|area| it.starts_with(area))
+                    && is_of_clients(&it)
+                    && !it.ends_with(TEMP_SUFFIX)
+            };
+            !is_known(path, digest) && digest.bytes > 0 && key.is_some_and(is_entry)
+        };
+        // Without the keyring and the mounts, nothing could read such entries.
+        let has_later_writes =
+            found.contains_key("core/_keyring") && found.iter().any(is_later_write);
+        let is_known = |path: &str, digest: &Digest| !has_later_writes && is_known(path, digest);
+        Ok(Self {
+            has_later_writes,
+            ..Self::sort("data directory", found, lock, is_known)
+        })
     }
 
     /// Sorts the files of a Pebble store.
@@ -107,6 +128,7 @@ impl SourceFiles {
             lock,
             others: others.into_keys().collect(),
             ambiguous: Vec::new(),
+            has_later_writes: false,
         }
     }
 
@@ -135,6 +157,12 @@ impl SourceFiles {
                 "the volume has copies of the source's store, each with a migration lock: \
                  {locks}. baoctl cannot tell which one is the original, and keeps all {count} \
                  files. Move the copies off the volume and run `baoctl cleanup` again"
+            );
+        }
+        if self.has_later_writes {
+            return format!(
+                "the old data directory has writes from after the seal, which the new cluster lacks, so all its \
+                 {count} files stay. Read a copy of it with `baoctl snapshot list`, and remove it yourself"
             );
         }
         if count == 0 {
@@ -223,7 +251,10 @@ impl Action for RemoveSourceData {
         }
         let files = SourceFiles::find(ctx).await?;
         let mut summary = files.describe_kept();
-        if files.ambiguous.is_empty() {
+        if files.has_later_writes {
+            // A cleanup shows only the actions that apply.
+            ctx.note(Level::Warn, &summary);
+        } else if files.ambiguous.is_empty() {
             summary = format!("the sealed {} is removed. {summary}", files.kind);
         }
         Ok(Observation::done_if(files.is_gone(), summary))

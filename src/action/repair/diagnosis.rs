@@ -1,8 +1,10 @@
 //! Finds out which members are broken, after the cures that replace no store.
 
+use super::evidence::{blame_closed_members, blame_follower};
 use super::followers::{check_peers, examine_followers};
 use super::is_recovery;
 use super::leader::{await_leader, find_leader};
+use super::sealed_entries::decrypt_newest;
 use super::small_cures::{lock_old_data, open_members, restart, restart_stuck, return_to_raft};
 use super::stores::{describe_stores, list_backups, read_snapshot, read_stores};
 use crate::action::prelude::*;
@@ -13,19 +15,6 @@ use crate::action::support::trial::{TrialData, test_seal};
 use crate::bao::Node;
 use crate::model::counted;
 use crate::platform::SuspendedBy;
-
-/// The words of a server whose peers refuse its Raft certificate.
-const REFUSED_CERTIFICATE: [&str; 2] = ["tls: ", "x509: "];
-
-/// The words of a server that ends on its configuration, and on its store. Source: `command/server.go`.
-const WRONG_CONFIGURATION: [&str; 5] = [
-    "error loading configuration",
-    "error parsing listener configuration",
-    "error initializing listener",
-    "error parsing seal configuration",
-    "error configuring seal",
-];
-const STORE_ERROR: &str = "error initializing storage";
 
 /// Refuses a mistyped name. One machine of several cannot tell: another may have removed that peer.
 pub(super) fn check_gone(
@@ -73,35 +62,6 @@ async fn observe(ctx: &Context, armed: &Armed) -> Result<Situation> {
     Ok(situation)
 }
 
-/// Refuses to replace the store of a member that has just failed to start on its configuration.
-async fn check_configurations(ctx: &Context, found: &Diagnosis) -> Result<()> {
-    for (member, name) in ctx.platform.members().iter().zip(&found.members) {
-        let fault = found.broken.get(name).map(String::as_str);
-        if fault.is_none_or(|it| [NAMED_GONE, DAMAGED_STORE].contains(&it))
-            || ctx.reports(member, |_| true).await?
-        {
-            continue;
-        }
-        let log = ctx.read_log(member, 15).await;
-        if let Some(line) = find_configuration_error(&log) {
-            let flag = format_gone(&[name]);
-            bail!(
-                "{name} does not start with its configuration, and another store would not help: {line:?}. Correct that, \
-                 and repeat the command. If you have, and its store is at fault, add {flag}"
-            );
-        }
-    }
-    Ok(())
-}
-
-/// Returns the last line in which a server refuses its configuration, unless a later one blames its store.
-fn find_configuration_error(log: &[String]) -> Option<&str> {
-    let has = |line: &str, words: &[&str]| words.iter().any(|it| line.to_lowercase().contains(it));
-    let mut lines = log.iter().map(|it| it.trim());
-    let last = lines.rfind(|it| has(it, &WRONG_CONFIGURATION) || has(it, &[STORE_ERROR]));
-    last.filter(|it| has(it, &WRONG_CONFIGURATION))
-}
-
 /// Opens the members, and waits for an election that they can win. Returns the situation then.
 async fn open_and_observe(
     ctx: &Context,
@@ -120,38 +80,10 @@ async fn open_and_observe(
     let damaged = damaged.map(|it| (it.name, DAMAGED_STORE));
     let named = gone.into_iter().map(|it| (it, NAMED_GONE));
     found.broken = open_members(ctx, &damaged.chain(named).collect(), armed).await?;
-    check_configurations(ctx, found).await?;
     if 2 * found.broken.len() < found.members.len() && ctx.cluster_address.is_none() {
         let _ = await_leader(ctx).await;
     }
     observe(ctx, armed).await
-}
-
-/// Refuses to empty a member that runs and gets no writes, unless it could join again.
-async fn check_is_reached(ctx: &Context, fault: &Fault, armed: &Armed) -> Result<()> {
-    let network = &ctx.platform;
-    let closed = network.closed_ports().await?.join("; ");
-    ensure!(
-        closed.is_empty(),
-        "{fault}: between the members, {closed}. Allow that in the network policies"
-    );
-    if let Err(error) = network.test_connections(&[].into(), armed).await {
-        bail!("{fault}: {error}");
-    }
-    // A machine cannot see whether its own port is open to others.
-    let log = ctx.read_log(&fault.member, 200).await.join("\n");
-    if !network.stops_sealed_source() || REFUSED_CERTIFICATE.iter().any(|it| log.contains(it)) {
-        return Ok(());
-    }
-    let flag = format_gone(&[&fault.name]);
-    let why = format!(
-        "{fault}, also after a restart. Open its cluster port (usually 8201) to the other members: `baoctl check` on \
-         them tests that. If it is open, add {flag} to replace its store"
-    );
-    Err(Error::with_remedy(
-        Remedy::RepairWith(vec![flag + "    # only if its port is open"]),
-        why,
-    ))
 }
 
 /// Adds the faults that only a new store cures. Returns that of the leader, if it has one.
@@ -168,7 +100,12 @@ async fn add_faults(
             Problem::OtherId { stored, .. } => {
                 found.stored_ids.insert(name.clone(), stored.clone());
             }
-            Problem::Lags if !is_known => check_is_reached(ctx, fault, armed).await?,
+            Problem::Lags if !is_known => {
+                let symptom = format!("{fault}, also after a restart");
+                let why = blame_follower(ctx, &fault.member, &symptom, armed).await?;
+                found.broken.insert(name, why);
+                continue;
+            }
             Problem::FalseLeader => ensure!(is_known, "{fault}, also after a restart"),
             problem if problem.cure() == Cure::GiveUp => found.given_up.push(name.clone()),
             Problem::WrongAddress { .. } | Problem::DamagedStore => {}
@@ -243,7 +180,10 @@ async fn examine_with_leader(
             .given_up
             .extend((!found.given_up.contains(&name)).then_some(name));
     }
-    let Some(why) = examine_followers(ctx, leader, found).await?.or(of_leader) else {
+    let Some(why) = examine_followers(ctx, leader, found, armed)
+        .await?
+        .or(of_leader)
+    else {
         return Ok(());
     };
     found
@@ -251,6 +191,7 @@ async fn examine_with_leader(
         .insert(ctx.platform.node_id(leader.name())?, why.clone());
     if !replace_leader(ctx, leader, &why, found, armed).await? {
         examine_served_data(ctx, leader.name(), found).await?;
+        decrypt_newest(ctx, found, armed).await?;
     }
     Ok(())
 }
@@ -298,7 +239,8 @@ async fn examine_stores(ctx: &Context, found: &mut Diagnosis, armed: &Armed) -> 
     found.given_up.retain(|it| found.members.contains(it));
     found.backups = list_backups(ctx, found, armed).await?;
     // A member that is unsealed now may never be again (trap 71).
-    if let Some(newest) = found.find_newest().filter(|_| ctx.auto_seal().is_some()) {
+    let is_untried = !decrypt_newest(ctx, found, armed).await? && ctx.auto_seal().is_some();
+    if let Some(newest) = found.find_newest().filter(|_| is_untried) {
         let snapshot = read_file(ctx, ctx.file(&newest.file)).await?.to_snapshot();
         test_seal(ctx, TrialData::Snapshot(snapshot), None, armed).await?;
     }
@@ -345,17 +287,18 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
         situation = open_and_observe(ctx, &mut found, armed).await?;
     }
     found.cluster_id.clone_from(&situation.cluster_id);
+    for (member, name) in members.iter().zip(&found.members) {
+        if found.broken.contains_key(name) {
+            check_volume(ctx, member, !situation.is_served && *member == members[0]).await?;
+        }
+    }
+    blame_closed_members(ctx, &mut found).await?;
     let of_leader = add_faults(ctx, &situation, &mut found, armed).await?;
     let leader = match &situation.leader {
         Some(member) if ctx.cluster_address.is_none() => Some(ctx.node(member)?),
         _ if ctx.followers().is_empty() => find_leader(ctx).await?,
         _ => None,
     };
-    for (member, name) in members.iter().zip(&found.members) {
-        if found.broken.contains_key(name) {
-            check_volume(ctx, member, leader.is_none() && *member == members[0]).await?;
-        }
-    }
     let serving = situation
         .leader
         .as_ref()
@@ -391,18 +334,4 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
         .with(&found)
         .with_optional(token)
         .into())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn last_reason_in_a_log_decides_between_configuration_and_store() {
-        let typo = "error loading configuration from /a.hcl: unsupported listener type";
-        let store = "Error initializing storage of type raft: invalid database";
-        let find = |log: [&str; 2]| find_configuration_error(&log.map(str::to_owned)).is_some();
-        assert!(find([store, typo]) && find([typo, "[INFO] core: closed"]));
-        assert!(!find([typo, store]) && !find(["panic: a page", ""]));
-    }
 }

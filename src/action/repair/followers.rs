@@ -1,10 +1,14 @@
 //! Examines the members of a cluster that has a leader.
 
 use super::diagnosis::check_gone;
+use super::evidence::blame_follower;
 use super::list_lost_machines;
+use super::sealed_entries::try_seal;
+use super::small_cures::NOT_TRIED;
 use super::stores::save_store;
 use crate::action::prelude::*;
 use crate::action::support::opening::save_member;
+use crate::action::support::seal_opening::{ScratchSeal, SealTrial};
 use crate::action::support::voters::read_raft_id;
 use crate::bao::Node;
 use crate::files::remove_file;
@@ -49,8 +53,10 @@ pub(super) async fn examine_followers(
     ctx: &Context,
     leader: &dyn Node,
     found: &mut Diagnosis,
+    armed: &Armed,
 ) -> Result<Option<String>> {
     let (keys, mut of_leader) = (Keys::of_source(ctx).await?, None);
+    let mut seal = ScratchSeal::new(Some(armed));
     let known: Vec<_> = found
         .broken
         .keys()
@@ -67,15 +73,23 @@ pub(super) async fn examine_followers(
     for (member, name) in ctx.platform.members().iter().zip(&found.members) {
         let id = read_raft_id(ctx, member).await?;
         let fault = if known.contains(name) {
-            found.broken.remove(name)
+            // One that waits for others starts with its own store, once they have joined.
+            found.broken.remove(name).filter(|it| it != NOT_TRIED)
         } else if health.up.contains(&id) {
             match save_member(ctx, member, &keys).await {
-                Ok(snapshot) => snapshot.find_flaw(&keys)?,
+                Ok(snapshot) => match try_seal(ctx, (name, &snapshot), &mut seal).await {
+                    // A member that starts again would stay sealed.
+                    Some(SealTrial::Fails(why)) if member == leader.name() => bail!("{why}"),
+                    trial => {
+                        snapshot.find_flaw_with(&keys, trial.and_then(SealTrial::into_barrier))?
+                    }
+                },
                 // A standby may give none. The run ends with a test of each.
                 Err(error) => matches!(error, Error::Storage(_)).then(|| error.to_string()),
             }
         } else {
-            Some("it does not follow the leader".to_owned())
+            let symptom = format!("{name} does not follow the leader");
+            Some(blame_follower(ctx, member, &symptom, armed).await?)
         };
         if member == leader.name() {
             of_leader = fault;

@@ -227,8 +227,9 @@ pub(super) async fn find_later_writes(ctx: &Context) -> Result<Option<String>> {
     if ctx.cluster_address.is_some() || ctx.state.is_restore_received() {
         return Ok(None);
     }
-    let has_served =
-        ctx.state.count_intents("rejoin-members") > 0 || find_leader(ctx).await?.is_some();
+    let has_served = ctx.state.count_intents("rejoin-members") > 0
+        || find_leader(ctx).await?.is_some()
+        || super::quorum::find_advanced_member(ctx).await?.is_some();
     Ok(has_served.then(|| "the restored data has served clients".to_owned()))
 }
 

@@ -60,11 +60,11 @@ fn find_chosen(ctx: &Context) -> Result<MemberStore> {
     chosen.ok_or_else(|| Error::refused("the run has chosen no store"))
 }
 
-/// Returns the Raft index of a stopped member; 0 without a store that can be read.
-async fn read_index(ctx: &Context, member: &str) -> Result<u64> {
+/// Returns the Raft index of a stopped member: 0 if it is empty, `None` if its store cannot be read.
+async fn read_index(ctx: &Context, member: &str) -> Result<Option<u64>> {
     let (platform, file) = (&ctx.platform, ctx.file(CLUSTER_SNAPSHOT));
     if !platform.volume(member).await?.raft_files {
-        return Ok(0);
+        return Ok(Some(0));
     }
     let saved = platform
         .save_moved_store(member, ".", &file, ctx.meter.as_ref())
@@ -72,9 +72,22 @@ async fn read_index(ctx: &Context, member: &str) -> Result<u64> {
     remove_file(&file)?;
     match saved {
         // The files of a member that was given up, or half of a move. The new store can be read.
-        Err(error) if !error.is_transient() => Ok(0),
-        saved => Ok(saved?.map_or(0, |it| it.index)),
+        Err(error) if !error.is_transient() => Ok(None),
+        saved => Ok(Some(saved?.map_or(0, |it| it.index))),
     }
+}
+
+/// Returns a member whose store has gone beyond the one that this run has written.
+pub(super) async fn find_advanced_member(ctx: &Context) -> Result<Option<String>> {
+    let Some(chosen) = ctx.find::<ChosenStore>().and_then(|it| it.0) else {
+        return Ok(None);
+    };
+    for member in ctx.platform.members() {
+        if read_index(ctx, &member).await? > Some(chosen.index + INDEX_GAP) {
+            return Ok(Some(member));
+        }
+    }
+    Ok(None)
 }
 
 /// Moves all Raft files aside, and gives the first member the chosen store. None starts yet.
@@ -96,7 +109,8 @@ pub(super) async fn place_store(ctx: &Context, armed: &Armed) -> Result<Outcome>
         );
         ctx.stop_members(armed).await?;
         for member in platform.members() {
-            let (found, name) = (read_index(ctx, &member).await?, platform.node_id(&member)?);
+            let found = read_index(ctx, &member).await?.unwrap_or_default();
+            let name = platform.node_id(&member)?;
             if found == index {
                 return Ok(done.into());
             }
@@ -107,6 +121,46 @@ pub(super) async fn place_store(ctx: &Context, armed: &Armed) -> Result<Outcome>
             );
         }
     }
+    write_first_store(ctx, chosen, &broken_label(ctx), armed).await?;
+    Ok(done.into())
+}
+
+/// Gives the first member the chosen store again, if it has lost that since an earlier process.
+pub(super) async fn replace_lost_store(ctx: &Context, armed: &Armed) -> Result<()> {
+    let first = ctx.first()?;
+    let runs = ctx.platform.instance(&first).await?.is_some();
+    if !ctx.state.was_done_earlier("recover-quorum")
+        || runs && ctx.reports(&first, |it| it.initialized).await?
+    {
+        return Ok(());
+    }
+    let found = read_index(ctx, &first).await?;
+    if found > Some(0) {
+        return Ok(());
+    }
+    // Its log, or a member that has joined it, may have writes that the saved store lacks.
+    let may_have_served = found.is_none() && ctx.earlier_intents() > 0;
+    ensure!(
+        !may_have_served
+            && find_leader(ctx).await?.is_none()
+            && find_advanced_member(ctx).await?.is_none(),
+        Remedy::RepairAgain,
+        "{first} has lost its store after the cluster has served"
+    );
+    let note = format!("{first} has lost its new store, and gets the saved one again");
+    ctx.note(Level::Warn, note);
+    let label = format!("lost-store-{}", ctx.run);
+    write_first_store(ctx, find_chosen(ctx)?, &label, armed).await
+}
+
+/// Writes the store for the first member alone, and moves all Raft files aside under `label`.
+async fn write_first_store(
+    ctx: &Context,
+    chosen: MemberStore,
+    label: &str,
+    armed: &Armed,
+) -> Result<()> {
+    let (platform, first, index) = (&ctx.platform, ctx.first()?, chosen.index + INDEX_GAP);
     let (snapshot, store) = (ctx.file(&chosen.file), ctx.file(WRITTEN_STORE));
     let (exists, path) = (snapshot.is_file(), snapshot.display());
     ensure!(exists, Remedy::RepairAgain, "this machine lacks {path}");
@@ -120,15 +174,13 @@ pub(super) async fn place_store(ctx: &Context, armed: &Armed) -> Result<Outcome>
         Ok(())
     })
     .await?;
-    let (members, label) = (platform.members(), broken_label(ctx));
     platform
-        .stop_and_move_raft_aside(&members, &label, armed)
+        .stop_and_move_raft_aside(&platform.members(), label, armed)
         .await?;
     platform
-        .place_raft_store(&first, &store, &label, ctx.meter.as_ref(), armed)
+        .place_raft_store(&first, &store, label, ctx.meter.as_ref(), armed)
         .await?;
-    remove_file(&store)?;
-    Ok(done.into())
+    Ok(remove_file(&store)?)
 }
 
 /// Returns the old Raft files, unless the new cluster may have writes that they lack.
@@ -146,12 +198,14 @@ pub(super) async fn return_stores(ctx: &Context, armed: &Armed) -> Result<String
     let label = rollback_label(ctx);
     let aside = platform.volume(&first).await?.raft_aside;
     let is_returning = aside.iter().any(|it| it.contains(&label));
-    if found == written {
+    if find_advanced_member(ctx).await?.is_some() || found.is_none() && was_started && !is_returning
+    {
+        return kept();
+    }
+    if found == Some(written) {
         platform
             .stop_and_move_raft_aside(&platform.members(), &label, armed)
             .await?;
-    } else if found > written || was_started && !is_returning {
-        return kept();
     }
     platform.discard_migration(&first, armed).await?;
     let broken = broken_label(ctx);

@@ -1,6 +1,7 @@
 //! Lets members join the leader without their old Raft files, one at a time.
 
 use super::leader::{await_leader, find_leader};
+use super::quorum::replace_lost_store;
 use super::small_cures::open_members;
 use super::{broken_label, is_recovery, list_lost_machines};
 use crate::action::prelude::*;
@@ -8,7 +9,7 @@ use crate::action::support::cluster::{
     await_status, join_and_unseal, start_and_unseal, unseal_node,
 };
 use crate::action::support::peers::remove_follower;
-use crate::action::support::restart::{SECOND_UNSEAL, restart_twice_unsealed};
+use crate::action::support::restart::{SECOND_UNSEAL, cure_services, restart_twice_unsealed};
 use crate::action::support::rolling::start_and_open;
 use crate::action::support::voters::{find_remaining_members, read_raft_id};
 use crate::model::counted;
@@ -97,6 +98,7 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
     let (found, keys) = (ctx.fact::<Diagnosis>()?, Keys::of_source(ctx).await?);
     let (members, was_emptied) = (ctx.platform.members(), is_recovery(ctx, &found));
     if was_emptied {
+        replace_lost_store(ctx, armed).await?;
         ctx.platform.start_server(&members[0], armed).await?;
         start_and_unseal(ctx, &members[..1], &keys, armed).await?;
     }
@@ -123,6 +125,7 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
     if members.len() == 1 {
         tokio::time::sleep(SECOND_UNSEAL).await;
         restart_twice_unsealed(ctx, &keys, armed).await?;
+        Box::pin(cure_services(ctx, &keys, armed)).await?;
     }
     let observe = async || {
         open_all(ctx, &keys, armed).await?;

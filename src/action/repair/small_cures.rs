@@ -11,6 +11,9 @@ use crate::bao::SealStatus;
 /// Time for a member to start and be unsealed.
 const OPEN_LIMIT: Duration = Duration::from_mins(2);
 
+/// The fault of a member whose controller has not created it yet.
+pub(super) const NOT_TRIED: &str = "it cannot start before those ahead of it";
+
 /// Gives a release that was set back its configuration on Raft. Returns the operator's task.
 pub(super) async fn return_to_raft(ctx: &Context, armed: &Armed) -> Result<Option<String>> {
     let Some(repairs) = ctx.platform.repairs() else {
@@ -131,7 +134,7 @@ pub(super) async fn open_members(
             }
             if platform.instance(&member).await?.is_none() {
                 let can_start = !is_ordered || broken.is_empty();
-                ensure!(can_start, "it cannot start before those ahead of it");
+                ensure!(can_start, "{NOT_TRIED}");
                 ensure!(
                     platform.has_controller() || platform.volume(&member).await?.raft_files,
                     "it has no store"

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
+use super::sealed_entries::mark_known_damage;
 use crate::action::RETURN_POINT;
 use crate::action::prelude::*;
 use crate::action::support::run_files::{BACKUP_SNAPSHOT, GIVEN_SNAPSHOT, MEMBER_STORES};
@@ -18,7 +19,7 @@ use crate::storage::{
 };
 
 /// A store that is saved as a snapshot.
-type Saved = (SavedStore, StoreDetails);
+pub(super) type Saved = (SavedStore, StoreDetails);
 
 /// Refuses to continue without a store that may have the last writes.
 fn refuse_unread(name: &str, error: Error) -> Error {
@@ -52,7 +53,7 @@ pub(super) async fn fetch_files(
 }
 
 /// Saves a store with its log, or with one of `others`; `None` if it is missing, empty or damaged.
-async fn save_files(
+pub(super) async fn save_files(
     ctx: &Context,
     member: &str,
     files: Option<&RaftFiles>,
@@ -111,7 +112,7 @@ pub(super) async fn save_store(ctx: &Context, member: &str, out: &Path) -> Resul
 /// Tests each entry of a saved store.
 async fn judge_store(ctx: &Context, mut store: MemberStore) -> Result<MemberStore> {
     let (file, keys) = (ctx.file(&store.file), Keys::of_source(ctx).await?);
-    (store.flaw, store.details.damaged) = blocking(move || list_damage(&file, &keys)).await?;
+    (store.flaw, store.details.damaged) = blocking(move || list_damage(&file, &keys, None)).await?;
     store.details.next_version = ctx.platform.release().await?.version;
     Ok(store)
 }
@@ -182,6 +183,14 @@ pub(super) async fn read_stores(ctx: &Context, found: &mut Diagnosis) -> Result<
             .filter_map(|it| find_index_beyond(it, backup.index));
         backup.details.unreplayed_index = ahead.max();
         judged.push(backup);
+    }
+    let earlier = found
+        .stores
+        .iter()
+        .flat_map(|it| &it.details.damage_digests);
+    let earlier: Vec<String> = earlier.cloned().collect();
+    for store in &mut judged {
+        mark_known_damage(ctx, store, &earlier).await?;
     }
     found.stores = judged;
     Ok(())

@@ -10,7 +10,7 @@ use crate::action::support::cluster::{
     await_active_member, await_status, clear_followers, clear_raft_files, outage_end_mark,
     unseal_node,
 };
-use crate::action::support::source::is_data_as_copied;
+use crate::action::support::source::{is_data_as_copied, record_unseen_service};
 use crate::model::SilentMeter;
 use crate::storage::SourceState;
 
@@ -169,6 +169,7 @@ pub(super) async fn prepare_source(
             status.storage_type
         );
         // It restarted by itself after the switch.
+        record_unseen_service(ctx).await?;
         clear_raft_files(ctx, armed).await?;
     }
     Ok(())

@@ -91,7 +91,7 @@ pub(super) async fn observe_unsealed(ctx: &Context) -> Result<Observation> {
 pub(super) async fn check_can_seal(target: &Context, members: usize) -> Result<()> {
     let ctx = &target.of_source();
     check_automation_is_suspended(target).await?;
-    check_trial_age(&ctx.fact()?)?;
+    check_trial_age(ctx)?;
     let storage = ctx.fact::<Source>()?.storage;
     ensure!(
         ctx.find::<StoppedCluster>().is_some_and(|it| it.is_saved)

@@ -4,11 +4,9 @@ use std::path::PathBuf;
 
 use crate::action::prelude::*;
 use crate::bao::SealStatus;
-use crate::context::sealed_source::SALT;
 use crate::model::quote;
 use crate::platform::Stores;
 use crate::storage::barrier::KEYRING;
-use crate::storage::{Digest, data_dir};
 
 fn require_stores(ctx: &Context) -> Result<&dyn Stores> {
     let stores = ctx.platform.stores();
@@ -16,12 +14,9 @@ fn require_stores(ctx: &Context) -> Result<&dyn Stores> {
 }
 
 /// Stops the server, archives its store and locks it. Returns the archive, unless the store is empty.
-///
-/// `salt` is that entry of the source.
 pub(super) async fn stop_and_save(
     ctx: &Context,
     to: PathBuf,
-    salt: Option<Vec<u8>>,
     armed: &Armed,
 ) -> Result<Option<PathBuf>> {
     let (stores, first, meter) = (require_stores(ctx)?, ctx.first()?, ctx.meter.as_ref());
@@ -29,12 +24,15 @@ pub(super) async fn stop_and_save(
     ctx.stop_members(armed).await?;
     if !is_empty && ctx.platform.volume(&first).await?.pebbledb_data {
         let entries = stores.hash_store(&first, meter).await?;
-        let salt = salt.map(|it| Digest::of(&data_dir::encode(&it)));
-        ensure!(
-            salt.is_none() || entries.get(SALT) != salt,
-            Remedy::RollBack,
-            "the pebbledb store has the old data by now, perhaps with newer writes. Nothing was moved"
-        );
+        if entries.get(KEYRING).is_some()
+            && let Some(copy) = ctx.compare_copy(&entries).await?
+        {
+            ensure!(
+                ctx.choose_store(&copy, StorageKind::Pebbledb) == Some(StorageKind::File),
+                Remedy::RollBack,
+                "the pebbledb store has the old data by now, perhaps with newer writes. Nothing was moved"
+            );
+        }
         if entries.get(KEYRING).is_some() {
             stores.archive_store(&first, &to, meter).await?;
             let (entries, path) = (entries.len(), quote(&to.to_string_lossy()));

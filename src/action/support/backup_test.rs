@@ -1,14 +1,14 @@
-//! Tests a saved snapshot with the checks of `restore`.
+//! Tests a saved snapshot with the checks of `restore`, and the members of a cluster in the same way.
 
 use std::path::PathBuf;
 
-use super::opening::read_file;
-use super::seal_opening::open_with_seal;
+use super::opening::{read_file, save_member};
+use super::seal_opening::{NEEDS_ROOT, ScratchSeal, SealTrial};
 use crate::action::prelude::*;
-use crate::check::{DECRYPTS, SnapshotFile, judge_snapshot};
+use crate::check::{DECRYPTS, HealthCheck, judge_snapshot};
 use crate::event::Event;
+use crate::files::remove_file;
 use crate::model::{CheckStatus, Finding};
-use crate::storage::barrier::Barrier;
 
 /// Shows each check of a member's snapshot, and returns the worst result. Only one that passes is verified.
 ///
@@ -26,7 +26,20 @@ pub(crate) async fn verify_backup(
     ctx.observer.observe(&Event::Check(finding));
     let barrier = match of_keys {
         CheckStatus::Fail => return Ok(of_keys),
-        _ if file.has_auto_seal() => Box::pin(open_on_scratch(ctx, &file, armed)).await,
+        _ if file.has_auto_seal() => {
+            let trial = ScratchSeal::new(armed).open(ctx, &file).await;
+            for finding in file
+                .find_old_seal_key()
+                .into_iter()
+                .chain(judge_trial(&trial))
+            {
+                ctx.observer.observe(&Event::Check(finding));
+            }
+            if matches!(trial, SealTrial::Fails(_)) {
+                return Ok(CheckStatus::Fail);
+            }
+            trial.into_barrier()
+        }
         _ => file.open(keys).ok().map(|it| it.barrier),
     };
     let Some(barrier) = barrier else {
@@ -40,33 +53,50 @@ pub(crate) async fn verify_backup(
     }
 }
 
-/// Returns the data keys of a snapshot with auto-unseal, or warns. No failure costs the file.
-async fn open_on_scratch(
-    ctx: &Context,
-    file: &SnapshotFile,
-    armed: Option<&Armed>,
-) -> Option<Barrier> {
-    let warn = |why: &str, hint: &str| {
-        let finding = Finding::warn(DECRYPTS, format!("not checked: {why}"), hint);
-        ctx.observer.observe(&Event::Check(finding));
-        None
-    };
-    let Some(armed) = armed else {
-        return warn(
-            "a run may be using the scratch server",
-            "repeat the command once that has ended",
-        );
-    };
-    ctx.note(
-        Level::Info,
-        "opening a harmless copy on a scratch server with the seal",
-    );
-    match open_with_seal(ctx, file, armed).await {
-        Ok(None) => warn(
-            "the seal opens the snapshot, but its entries need the recovery keys or a root token without expiry",
+/// Says why a trial of the seal has given no data keys.
+fn judge_trial(trial: &SealTrial) -> Option<Finding> {
+    let warn = |why: &str, hint| Finding::warn(DECRYPTS, format!("not checked: {why}"), hint);
+    Some(match trial {
+        SealTrial::Opens(Some(_)) => return None,
+        SealTrial::Opens(None) => warn(
+            &format!("the seal opens the snapshot, but not its entries: {NEEDS_ROOT}"),
             "give them with --keys-file or --keys-command",
         ),
-        Ok(barrier) => barrier,
-        Err(error) => warn(&error.to_string(), "correct that, and repeat the command"),
+        SealTrial::Untried(why) => warn(why, "correct that, and repeat the command"),
+        SealTrial::Fails(why) => Finding::fail(DECRYPTS, why, "`baoctl check`"),
+    })
+}
+
+impl HealthCheck<'_> {
+    /// Tests the seal and each entry of the members of a cluster with auto-unseal.
+    pub(crate) async fn check_sealed_entries(&self, armed: &Armed) -> Result<Vec<Finding>> {
+        let (ctx, keys) = (self.ctx, self.read_keys().await?);
+        let (mut seal, mut found) = (ScratchSeal::new(Some(armed)), Vec::new());
+        for member in ctx.find_members(|it| !it.sealed).await? {
+            let test = async {
+                let file = save_member(ctx, &member, &keys).await?;
+                let barrier = match seal.open(ctx, &file).await {
+                    SealTrial::Opens(Some(barrier)) => barrier,
+                    SealTrial::Opens(None) => bail!("{NEEDS_ROOT}"),
+                    SealTrial::Untried(why) => bail!("{why}"),
+                    SealTrial::Fails(why) => {
+                        let hint =
+                            "restart no member until the configuration has that seal and key again";
+                        return Ok(Finding::fail("keys-seal", why, hint));
+                    }
+                };
+                let keys = keys.clone();
+                let flaw = blocking(move || file.find_flaw_with(&keys, Some(barrier))).await?;
+                Ok::<_, Error>(self.judge_entries(&member, flaw))
+            };
+            let tested = test.await;
+            remove_file(&ctx.file(CLUSTER_SNAPSHOT))?;
+            let finding = tested.unwrap_or_else(|why| Self::describe_untested_entries(&why));
+            if !found.contains(&finding) {
+                ctx.observer.observe(&Event::Check(finding.clone()));
+                found.push(finding);
+            }
+        }
+        Ok(found)
     }
 }

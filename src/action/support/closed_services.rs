@@ -64,3 +64,17 @@ pub(crate) fn describe_opening(ctx: &Context) -> Vec<String> {
         "each Service that the run has closed: select the members again"
     ]
 }
+
+/// Lets each Service lead to the members again that an ended run left closed, or took from a source.
+pub(crate) async fn reclaim_services(ctx: &Context, armed: &Armed) -> Result<()> {
+    let closed = ctx.platform.closed_services().await?;
+    ctx.platform.open_services(&closed, armed).await?;
+    let taken = ctx.platform.retake_services(armed).await?;
+    for name in closed.iter().chain(&taken) {
+        ctx.note(
+            Level::Info,
+            format!("Service {name} leads to the members again"),
+        );
+    }
+    Ok(())
+}

@@ -425,13 +425,7 @@ pub async fn observe_client_writes(ctx: &Context) -> Result<Option<String>> {
             )));
         }
     }
-    let is_offline = ctx.has_sent_data() && !ctx.has_action("restore");
-    if !is_offline || ctx.state.is_rolling_back() {
-        return Ok(None);
-    }
-    // A store that cannot be read must not keep the source from serving. It is moved aside, and stays.
-    let served = super::parity::exact::find_served_store(ctx).await;
-    Ok(served.unwrap_or_default())
+    Ok(None)
 }
 
 /// Refuses a member whose volume has Raft files: a server on Raft would use them.

@@ -9,6 +9,7 @@ use super::run_files::{
 };
 use super::stopwatch::Stopwatch;
 use crate::action::prelude::*;
+use crate::files::remove_file;
 use crate::storage::{self, SnapshotReader, SourceState};
 
 /// Saves a snapshot of a member's store, and reads it to its end. Returns its entries and bytes.
@@ -66,6 +67,8 @@ pub async fn list_leader_entries(ctx: &Context, leader: &str, token: &SecretStri
     blocking(move || -> Result<u64> {
         let snapshot = open_and_remove(&path)?;
         let read = storage::rewrite_snapshot(snapshot, &out, &options, meter.as_ref())?;
+        // It has no Raft index, so no later command could tell whether it is the newest copy.
+        remove_file(&out)?;
         Ok(read.entries)
     })
     .await

@@ -64,15 +64,6 @@ pub fn try_storing(request: &KeyRequest) -> Result<()> {
     holders.try_for_each(|it| encrypt(it, "trial").map(drop))
 }
 
-/// Writes a private file, and reads it back.
-pub fn write_checked(file: &Path, text: &[u8]) -> Result<()> {
-    files::write_private(file, text)?;
-    let read = files::read_if_exists(file)?.map(Zeroizing::new);
-    let (is_same, file) = (read.is_some_and(|it| *it == text), file.display());
-    ensure!(is_same, "{file} differs from what was written to it");
-    Ok(())
-}
-
 impl KeyFiles {
     /// Returns the files of the run's request.
     pub fn of(ctx: &Context) -> Result<Self> {
@@ -159,7 +150,12 @@ impl KeyFiles {
         }
         for (file, text) in texts {
             self.add_own(&text)?;
-            write_checked(&file, &text)?;
+            // Encrypted shares may be in Git.
+            if holders.is_empty() {
+                files::write_keys(&file, &text)?;
+            } else {
+                files::write_checked(&file, &text)?;
+            }
         }
         Ok(())
     }

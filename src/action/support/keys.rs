@@ -116,9 +116,10 @@ pub async fn has_foreign_stash(ctx: &Context, stashed: &SecretData) -> Result<bo
 
 /// Returns the fields that the unseal Secret gets back.
 ///
-/// Its stashed copy has them. If that is the key of another cluster, only a rollback returns it.
+/// Its stashed copy has them. If that is the key of another cluster, only an undo returns it.
 pub async fn fields_to_return(ctx: &Context, stashed: &SecretData) -> Result<SecretData> {
-    let is_undone = ctx.state.is_rolling_back();
+    let is_stashed = ctx.state.results_of("stash-unseal-key").next().is_some();
+    let is_undone = ctx.state.is_rolling_back() || !is_stashed;
     let mut fields = if !is_undone && has_foreign_stash(ctx, stashed).await? {
         Keys::find_stored(ctx).await?.to_secret()
     } else {

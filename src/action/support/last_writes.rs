@@ -68,7 +68,7 @@ pub(crate) async fn save_last_writes(ctx: &Context, export: &Path) {
         let why = problems.join("; ");
         let text = format!(
             "{name} may lack what clients wrote while the members stopped: {why}. Such writes are in `vault.db` of \
-             {directory} on the last leader's volume: copy it before `baoctl cleanup`"
+             {directory} on the last leader's volume, and `baoctl cleanup` keeps them"
         );
         ctx.note(Level::Warn, text);
     }

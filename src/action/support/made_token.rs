@@ -6,9 +6,8 @@ use std::path::{Path, PathBuf};
 use secrecy::ExposeSecret;
 
 use super::cluster::active_member;
-use super::key_files::write_checked;
 use crate::action::prelude::*;
-use crate::files::remove_file;
+use crate::files::{remove_file, write_keys};
 use crate::storage::SnapshotReader;
 
 /// Returns the entries of tokens that only the second snapshot has, in hex.
@@ -43,7 +42,7 @@ pub async fn keep_made_token(
     {
         return Ok(None);
     }
-    write_checked(&ctx.file(MADE_TOKEN), token.expose_secret().as_bytes())?;
+    write_keys(&ctx.file(MADE_TOKEN), token.expose_secret().as_bytes())?;
     Ok(Some(MadeToken(entries)))
 }
 

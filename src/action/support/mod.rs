@@ -38,6 +38,7 @@ pub(super) mod run_files;
 pub(super) mod scratch_keys;
 pub(super) mod seal_opening;
 pub(super) mod sealed_copy;
+pub(crate) mod served_store;
 pub(super) mod settings;
 pub(super) mod snapshot;
 pub(super) mod snapshot_trial;

@@ -1,7 +1,7 @@
 //! Observes whether the new cluster serves clients, could do so, or never has.
 
 use super::cluster::{active_member, await_answer, voter_processes};
-use super::parity::exact::find_served_store;
+use super::served_store::find_served_store;
 use crate::action::prelude::*;
 
 /// True if a member leads on Raft, with data that clients use.

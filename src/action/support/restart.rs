@@ -1,5 +1,6 @@
 //! Restarts a member whose process is in a state that nothing else ends.
 
+use super::closed_services::reclaim_services;
 use super::cluster::{ELECTION_LIMIT, start_and_unseal};
 use super::rolling::{await_write, find_leader, read_voters, step_down};
 use super::voters::read_raft_id;
@@ -11,6 +12,9 @@ use crate::platform::standbys::ConsistentReads;
 
 /// Time after the first unseal of a new member within which a second one shows.
 pub const SECOND_UNSEAL: Duration = Duration::from_secs(2);
+
+/// Time for a restarted member to label its pod.
+const LABEL_LIMIT: Duration = Duration::from_secs(30);
 
 /// Restarts and unseals a member that has its data, and notes why.
 pub async fn restart_member(
@@ -57,30 +61,74 @@ pub async fn restart_for_reads(ctx: &Context, keys: &Keys, armed: &Armed) -> Res
     if reads.is_none_or(|it| it.was_set) || !ctx.has_action(ADD_MEMBERS) {
         return Ok(());
     }
-    let (members, leader) = (ctx.platform.members(), find_leader(ctx).await?);
-    let mut earlier = members.clone();
+    let mut earlier = ctx.platform.members();
     earlier.truncate(ctx.fact::<Release>()?.replicas as usize);
-    earlier.sort_by_key(|it| Some(it) == leader.as_ref());
-    for member in &earlier {
-        if await_write(ctx, &members, &keys.token, armed)
-            .await?
-            .0
-            .name()
-            == member
-        {
-            step_down(ctx, member, keys, armed).await?;
-            await_write(ctx, &members, &keys.token, armed).await?;
-        }
-        restart_member(
-            ctx,
-            member,
-            "runs without `disable_standby_reads`",
-            keys,
-            armed,
-        )
-        .await?;
-        await_own_reads(ctx, member, keys).await;
+    for member in order_restarts(ctx, earlier).await? {
+        let why = "runs without `disable_standby_reads`";
+        restart_voter(ctx, &member, why, keys, armed).await?;
     }
+    Ok(())
+}
+
+/// Gives the Services of a repaired cluster their endpoints again, if need be by restarts.
+pub async fn cure_services(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<()> {
+    // The Services of an unfinished run are as that run needs them.
+    if !ctx.is_repair() || ctx.is_overwrite() || ctx.arguments.history.waiting.is_some() {
+        return Ok(());
+    }
+    reclaim_services(ctx, armed).await?;
+    let unregistered = ctx.platform.list_unregistered().await?;
+    if unregistered.is_empty() {
+        return Ok(());
+    }
+    for member in order_restarts(ctx, unregistered).await? {
+        let why = "runs without `service_registration`, so the leader's Service cannot find it";
+        restart_voter(ctx, &member, why, keys, armed).await?;
+        let has_label = async || {
+            let is_registered = !ctx.platform.list_unregistered().await?.contains(&member);
+            Ok(Readiness::ready_if(is_registered, (), "it has no label"))
+        };
+        let (what, pause) = (format!("{member} to label its pod"), Duration::from_secs(1));
+        if ctx
+            .wait_for(&what, LABEL_LIMIT, pause, has_label)
+            .await
+            .is_err()
+        {
+            // The restarts of the others would not help either.
+            let task = "let its ServiceAccount get and patch pods";
+            ctx.note(
+                Level::Warn,
+                format!("{member} does not label its pod: {task}"),
+            );
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the members with the leader last, so that clients wait for one election only.
+async fn order_restarts(ctx: &Context, mut members: Vec<String>) -> Result<Vec<String>> {
+    let leader = find_leader(ctx).await?;
+    members.sort_by_key(|it| Some(it) == leader.as_ref());
+    Ok(members)
+}
+
+/// Restarts a healthy member, while each has the last write before and after. A leader steps down first.
+async fn restart_voter(
+    ctx: &Context,
+    member: &str,
+    why: &str,
+    keys: &Keys,
+    armed: &Armed,
+) -> Result<()> {
+    let members = ctx.platform.members();
+    let (leader, _) = await_write(ctx, &members, &keys.token, armed).await?;
+    if leader.name() == member && members.len() > 1 {
+        step_down(ctx, member, keys, armed).await?;
+        await_write(ctx, &members, &keys.token, armed).await?;
+    }
+    restart_member(ctx, member, why, keys, armed).await?;
+    await_own_reads(ctx, member, keys).await;
     await_write(ctx, &members, &keys.token, armed)
         .await
         .map(drop)

@@ -13,8 +13,7 @@ use crate::storage::barrier::offline::{EntryEdits, split_namespace};
 use crate::storage::snapshot::merge_digests;
 use crate::storage::{self, SnapshotDigests, SnapshotReader, StoreVoter};
 
-/// The file of that snapshot in the run's directory.
-pub const RETURN_POINT: &str = "before-upgrade.snap";
+pub(crate) use crate::context::RETURN_POINT;
 
 /// Returns the version of the leader, wherever it runs.
 pub async fn read_leading_version(ctx: &Context) -> Result<String> {

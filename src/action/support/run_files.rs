@@ -7,8 +7,8 @@ use crate::action::prelude::*;
 use crate::files::{hash_file, remove_file};
 use crate::storage::{ConvertOptions, ReadOptions, SnapshotReader, SourceState};
 
-/// The snapshot from before the first change of a run.
-pub const BACKUP_SNAPSHOT: &str = "backup.snap";
+pub(crate) use crate::context::{BACKUP_SNAPSHOT, MEMBER_STORES};
+
 /// The snapshot of a backup Job, while it is verified.
 pub const JOB_SNAPSHOT: &str = "job.snap";
 /// The snapshot of `trial-store`. A platform may write its store beside it, with `.db` added.
@@ -19,14 +19,6 @@ pub const WRITTEN_STORE: &str = "final.db";
 pub const RETURNED_FILES: &str = "returned.tar";
 /// The copy of the file of `repair --from-backup`.
 pub(crate) const GIVEN_SNAPSHOT: &str = "given.snap";
-/// The store of each member, as a repair has found it.
-pub const MEMBER_STORES: [&str; 5] = [
-    "member-0.snap",
-    "member-1.snap",
-    "member-2.snap",
-    "member-3.snap",
-    "member-4.snap",
-];
 
 /// Paths of the sealed copy, its manifest and its digests.
 pub struct SealedCopyFiles {

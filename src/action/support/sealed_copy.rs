@@ -10,6 +10,7 @@ use super::source::read_manifest;
 use super::source_cluster::copy_newest_store;
 use super::trial::raft_tls_of;
 use crate::action::prelude::*;
+use crate::check::{require_all_rows, require_complete_source};
 use crate::context::own_lock::find_own_lock;
 use crate::storage::{self, ConvertOptions, DataSource, DigestList, SourceState};
 
@@ -95,6 +96,11 @@ pub async fn make_sealed_copy(
         (require_lock(ctx).await?, copy.await?)
     };
     check(&manifest, "Find out what writes to it")?;
+    if !ctx.origin().is_served() {
+        Box::pin(require_complete_source(ctx, &manifest, false)).await?;
+    } else if expected.is_none() {
+        require_all_rows(ctx, &manifest, SourceState::Sealed).await?;
+    }
     let meter = ctx.meter.clone();
 
     let filter = ctx.fact::<Source>()?.entry_filter();
@@ -143,8 +149,10 @@ async fn require_lock(ctx: &Context) -> Result<Option<Vec<u8>>> {
 ///
 /// During the outage only the changes are left to copy.
 pub async fn copy_before_seal(ctx: &Context) -> Result<()> {
-    archive_again(ctx, SourceState::Live).await?;
+    let manifest = archive_again(ctx, SourceState::Live).await?;
+    Box::pin(require_complete_source(ctx, &manifest, true)).await?;
     if ctx.has_external_storage() {
+        require_all_rows(ctx, &manifest, SourceState::Live).await?;
         ctx.check_no_other_servers().await?;
     }
     Ok(())

@@ -137,23 +137,26 @@ pub async fn check_sealed_process(ctx: &Context) -> Result<()> {
     Ok(())
 }
 
-/// Returns true if the sealed process may have served and been sealed or ended again, while no
-/// process of the run watched.
+/// Returns true if others may have unsealed the source, or another server on its external storage.
+///
+/// A source that the run has stopped cannot start on its locked data.
 fn may_have_served_unseen(ctx: &Context) -> bool {
     let had_process = ctx.find::<SealedSource>().and_then(|it| it.instance);
+    let was_paused = ctx.state.was_done_earlier("copy-sealed-data");
     ctx.origin() == DataOrigin::Server
-        && had_process.is_some()
-        && !ctx.has_external_storage()
-        && ctx.state.was_done_earlier("copy-sealed-data")
+        && (had_process.is_some() || ctx.has_external_storage() && was_paused)
+        && ctx.find::<SealedCopy>().is_some()
         && !ctx.state.was_done_earlier("replace-source")
 }
 
 /// Refuses to end a source that has served since its Raft store was written.
 ///
-/// Clients wait, so the data is read again only after a pause of the run.
+/// Clients wait, and [`check_replaced_source`] reads the data when the source has ended. So it is read
+/// here only after a pause of the run, and before a server that unseals itself.
 pub async fn check_store_is_newest(ctx: &Context) -> Result<()> {
     check_sealed_process(ctx).await?;
-    if may_have_served_unseen(ctx) && ctx.state.was_done_earlier("write-store") {
+    let is_due = ctx.state.was_done_earlier("write-store") || ctx.auto_seal().is_some();
+    if may_have_served_unseen(ctx) && is_due {
         check_data_is_as_copied(ctx).await?;
         check_sealed_process(ctx).await?;
     }
@@ -174,18 +177,22 @@ pub async fn check_replaced_source(ctx: &Context, is_sealed: bool) -> Result<Opt
     let first = ctx.first()?;
     Ok((!is_data_as_copied(ctx).await?).then(|| {
         format!(
-            "{TASK}the new cluster lacks what {first} wrote to its old storage while the run was \
-             paused. Copy that data directory before `baoctl cleanup`, and write the changes again"
+            "{TASK}the new cluster lacks what {first} wrote to its old storage after its data was \
+             copied. Read the changes from that data directory, which stays, and write them again"
         )
     }))
 }
 
 /// Records that others have unsealed the source, so that a rollback starts it with its writes.
-async fn record_unseen_service(ctx: &Context) -> Result<()> {
-    if !ctx.state.is_rolling_back() || !is_sealed_process_running(ctx).await? {
+pub async fn record_unseen_service(ctx: &Context) -> Result<()> {
+    if !ctx.state.is_rolling_back() {
         return Ok(());
     }
-    let has_served = ctx.reports(&ctx.first()?, |it| !it.sealed).await?
+    let runs = is_sealed_process_running(ctx).await?;
+    if !runs && !may_have_served_unseen(ctx) {
+        return Ok(());
+    }
+    let has_served = runs && ctx.reports(&ctx.first()?, |it| !it.sealed).await?
         || !ctx.has_external_storage() && is_data_as_copied(ctx).await.is_ok_and(|same| !same);
     if has_served {
         ctx.mark(Mark::OutageFoundEnded).await?;

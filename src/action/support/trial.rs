@@ -34,6 +34,8 @@ const STOPS_WITHOUT_TOKEN: f64 = 2.0;
 ///
 /// The server replaces a Raft TLS keyring after 24 hours.
 const MAX_AGE: Duration = Duration::from_hours(12);
+/// Age from which a resumed run repeats the trial. It leaves time to reach the seal.
+const REPEAT_AGE: Duration = Duration::from_hours(11);
 /// Entries outside the barrier, and one that the raw endpoint answers with a 400.
 const UNREADABLE: [&str; 9] = [
     "core/cluster/local/info",
@@ -75,16 +77,33 @@ pub struct FinishedTrial {
 }
 
 /// Refuses a trial whose Raft TLS keyring the server may soon replace.
-pub fn check_trial_age(trial: &TrialResult) -> Result<()> {
-    let age = jiff::Timestamp::now().duration_since(trial.at);
-    ensure!(
-        age.unsigned_abs() <= MAX_AGE,
+pub fn check_trial_age(ctx: &Context) -> Result<()> {
+    let age = jiff::Timestamp::now().duration_since(ctx.fact::<TrialResult>()?.at);
+    if age.unsigned_abs() <= MAX_AGE {
+        return Ok(());
+    }
+    let why = format!(
         "the trial restore is {} hours old, too old for the outage: the server may replace its \
-         Raft TLS keyring after 24. Nothing was sealed. Roll back and start a new run, which \
-         repeats the trial",
+         Raft TLS keyring after 24",
         age.as_hours()
     );
-    Ok(())
+    ensure!(can_repeat_trial(ctx), Remedy::RollBack, "{why}");
+    bail!("{why}. Nothing was sealed, and `baoctl resume` repeats the trial")
+}
+
+/// Returns why a resumed run repeats the trial, if it does.
+pub fn explain_outdated_trial(ctx: &Context) -> Option<String> {
+    let age = jiff::Timestamp::now().duration_since(ctx.find::<TrialResult>()?.at);
+    let hours = age.as_hours();
+    (age.unsigned_abs() > REPEAT_AGE && can_repeat_trial(ctx))
+        .then(|| format!("the trial restore is {hours} hours old, so the run repeats it"))
+}
+
+/// True while nothing has used the trial's keyring, and no server was stopped.
+fn can_repeat_trial(ctx: &Context) -> bool {
+    ctx.state.outage_started_at().is_none()
+        && ctx.find::<SealedCopy>().is_none()
+        && !ctx.find::<StoppedCluster>().is_some_and(|it| it.is_saved)
 }
 
 /// Opens a copy with the old keys on a scratch node, and removes the node.
@@ -314,6 +333,8 @@ pub async fn start_on_store(
         Ok::<_, Error>(node)
     };
     start.await.map_err(|error| match &seal {
+        // A cluster that refuses the pod says nothing of the seal.
+        _ if matches!(error, Error::Platform(platform::Error::Cluster { .. })) => error,
         Some(AutoSeal { kind, .. }) if !error.is_transient() => Error::refused(format!(
             "a server with the `{kind}` seal does not open a copy of the data, so no server would start. Do not \
              restart one that runs: repair the seal, then try again. Cause: {error}"

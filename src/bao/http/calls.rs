@@ -59,6 +59,11 @@ impl Node for HttpNode {
         self.ask_status("sys/leader").await?.accepted()?.parse()
     }
 
+    async fn forwards_plain_requests(&self) -> Result<bool> {
+        let answer = self.request_plainly("sys/leader").send().await?;
+        Ok(answer.parse::<Leader>()?.is_self)
+    }
+
     async fn init(&self, shares: u32, threshold: u32, _armed: &Armed) -> Result<Keys> {
         let body = match shares {
             0 => json!({ "recovery_shares": 0, "recovery_threshold": 0 }),

@@ -220,7 +220,19 @@ impl HttpNode {
         self.prepare(&self.kept, method, path)
     }
 
+    /// Prepares a `GET` as a client sends it that knows no headers on consistency.
+    pub(super) fn request_plainly(&self, path: &str) -> Request {
+        self.prepare_plainly(&self.fresh, Method::GET, path)
+    }
+
     fn prepare(&self, client: &Client, method: Method, path: &str) -> Request {
+        let Request { call, builder } = self.prepare_plainly(client, method, path);
+        // A standby with `consistency_missing_header_forward` would pass even `sys/leader` to the leader.
+        let builder = builder.header("X-Vault-Inconsistent", "fail");
+        Request { call, builder }
+    }
+
+    fn prepare_plainly(&self, client: &Client, method: Method, path: &str) -> Request {
         let call = Call {
             node: self.name.clone(),
             name: format!("{method} {path}"),

@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use itertools::Itertools;
+use rustls::CertificateError;
 use secrecy::{ExposeSecret, SecretString};
 
+use super::tls;
 use crate::bao::{Error, Result};
 
 /// A call as errors describe it: node, method and path, never a query or a body.
@@ -29,6 +31,19 @@ impl Call {
 
     /// Converts a transport error by its effect on the outcome.
     pub fn transport(&self, error: &reqwest::Error) -> Error {
+        if let Some(failure) = tls::find_failure(error) {
+            return Error::Tls {
+                node: self.node.clone(),
+                call: self.name.clone(),
+                why: match failure {
+                    rustls::Error::InvalidCertificate(CertificateError::Other(why)) => {
+                        format!("invalid peer certificate: {why}")
+                    }
+                    _ => failure.to_string(),
+                },
+                cure: tls::describe_cure(failure),
+            };
+        }
         // A connect timeout is also a timeout, but nothing was sent.
         if error.is_connect() || error.is_builder() {
             return self.unreachable(chain(error));

@@ -43,8 +43,9 @@ impl Request {
         self
     }
 
-    /// Adds the token as a header that is never logged.
+    /// Adds the token as a header that is never logged, without the line end that a file gives it.
     pub fn token(mut self, token: &SecretString) -> Result<Self> {
+        let token = &SecretString::from(token.expose_secret().trim());
         let mut value = HeaderValue::from_str(token.expose_secret()).map_err(|_| {
             let why = "the token has characters that no header can carry";
             self.call.malformed(why)

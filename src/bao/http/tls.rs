@@ -1,5 +1,7 @@
 //! TLS as the variables of `bao` set it: `BAO_CACERT`, `BAO_CLIENT_CERT` and the others.
 
+use std::error::Error;
+use std::io;
 use std::path::Path;
 
 use reqwest::{Certificate, ClientBuilder, Identity};
@@ -13,6 +15,38 @@ use crate::files::{self, MAX_TEXT_BYTES};
 /// The next step if a listener wants a certificate of its clients.
 pub(crate) const CLIENT_CERTIFICATE_HINT: &str = "name a client certificate and its key in \
     BAO_CLIENT_CERT and BAO_CLIENT_KEY. `sudo` keeps them with --preserve-env=BAO_CLIENT_CERT,BAO_CLIENT_KEY";
+
+/// Returns the error of TLS among the causes of a failed call.
+pub(super) fn find_failure(error: &reqwest::Error) -> Option<&rustls::Error> {
+    // The source of an I/O error leaves out the error that it wraps.
+    let mut causes = std::iter::successors(error.source(), |&it| match it.downcast_ref() {
+        Some(wrapper) => io::Error::get_ref(wrapper).map(|it| it as &dyn Error),
+        None => it.source(),
+    });
+    causes.find_map(|it| it.downcast_ref())
+}
+
+/// Says what the operator can do about a failed handshake.
+pub(super) const fn describe_cure(failure: &rustls::Error) -> &'static str {
+    use rustls::AlertDescription::{
+        BadCertificate, CertificateExpired, CertificateRequired, UnknownCA,
+    };
+    match failure {
+        rustls::Error::AlertReceived(
+            BadCertificate | CertificateExpired | CertificateRequired | UnknownCA,
+        ) => CLIENT_CERTIFICATE_HINT,
+        rustls::Error::InvalidCertificate(_) => {
+            "name the CA of its certificate in BAO_CACERT. If that certificate is new or has expired, let the server \
+             reload a valid one (SIGHUP)"
+        }
+        rustls::Error::InvalidMessage(_) => {
+            "its listener speaks no TLS: restart the server, if its configuration has TLS by now"
+        }
+        _ => {
+            "give its listener an RSA, P-256, P-384 or Ed25519 certificate, and a key exchange that is not only post-quantum"
+        }
+    }
+}
 
 /// True if a variable names a client certificate.
 pub(crate) fn has_client_certificate() -> bool {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use itertools::Itertools;
 
+use super::snapshots::UNCHECKED;
 use super::{HealthCheck, NextStep, STORE_ENTRIES};
 use crate::bao::{SealStatus, VoterState};
 use crate::check::Findings;
@@ -74,7 +75,7 @@ impl HealthCheck<'_> {
             .find(|it| it.member == fault.member);
         let status = member.and_then(|it| it.status.as_ref());
         Ok(match (&fault.problem, fault.problem.describe_task()) {
-            (problem, Some(task)) if problem.cure() == Cure::None => task,
+            (problem, Some(task)) if problem.cure() == Cure::None || problem.is_unknown() => task,
             (problem, Some(task)) if problem.cure() == Cure::SetRelease => {
                 format!("`{repair}`; then {task}")
             }
@@ -115,6 +116,7 @@ impl HealthCheck<'_> {
             );
             match fault.problem.cure() {
                 Cure::None => found.warn(id, fault.to_string(), hint),
+                _ if fault.problem.is_unknown() => found.fail(UNCHECKED, fault.to_string(), hint),
                 _ => found.fail(id, fault.to_string(), hint),
             }
         }
@@ -130,7 +132,7 @@ impl HealthCheck<'_> {
             );
             found.fail("server-seal", why, hint);
         }
-        if !members.situation.is_served {
+        if !members.situation.is_served && !members.situation.may_be_served() {
             found.fail(
                 "raft-leader",
                 NO_LEADER,
@@ -174,6 +176,10 @@ impl HealthCheck<'_> {
     /// Returns the repair, if a member or a peer is broken.
     pub(super) fn suggest_repair(&self, members: &Members, found: &Findings) -> Option<NextStep> {
         let situation = &members.situation;
+        // A repair would refuse, and may not be needed.
+        if situation.faults.iter().any(|it| it.problem.is_unknown()) {
+            return None;
+        }
         let has_fault = situation
             .faults
             .iter()
@@ -215,9 +221,16 @@ impl HealthCheck<'_> {
         keys: &Keys,
         found: &mut Findings,
     ) -> Result<usize> {
-        let peers = match &members.survey.view {
-            Some(view) => view.states.clone(),
-            None => self.ctx.node(member)?.autopilot_state(&keys.token).await?,
+        let peers = if let Some(view) = &members.survey.view {
+            view.states.clone()
+        } else {
+            let asked = self.ctx.node(member)?.autopilot_state(&keys.token).await;
+            let asked = asked.map_err(|it| format!("the voters are not checked: {it}"));
+            let hint = "repeat the command. `baoctl docs policy` has the rights that it needs";
+            let Some(peers) = found.accept(UNCHECKED, asked, hint) else {
+                return Ok(members.list_serving().len());
+            };
+            peers
         };
         let add = if self.ctx.platform.stops_sealed_source() {
             "baoctl docs hosts".to_owned()

@@ -1,8 +1,9 @@
 //! Checks that a snapshot of each member opens with what the operator holds.
 
+use std::fmt::Display;
 use std::sync::Arc;
 
-use super::{HealthCheck, STORE_ENTRIES};
+use super::{HealthCheck, HealthReport, STORE_ENTRIES};
 use crate::bao::{self, SealStatus, read_shares};
 use crate::check::keys::{OTHER_TOKEN, TOKEN};
 use crate::check::reads::ObservedReads;
@@ -12,8 +13,11 @@ use crate::context::{FOLLOW_LIMIT, Keys, Remedy, Source};
 use crate::event::Fanout;
 use crate::files::file_error;
 use crate::model::counted;
-use crate::model::{Finding, SilentMeter};
+use crate::model::{CheckStatus, Finding, SilentMeter};
 use crate::platform::SecretName;
+
+/// The check that fails for what could not be seen. It blames no member.
+pub(super) const UNCHECKED: &str = "raft-unchecked";
 
 impl HealthCheck<'_> {
     /// Returns the member to back up, the leader if possible, and the keys; or what prevents a
@@ -35,7 +39,7 @@ impl HealthCheck<'_> {
     }
 
     /// Returns the operator's keys. They may have no shares, and no token.
-    pub(super) async fn read_keys(&self) -> Result<Keys> {
+    pub(crate) async fn read_keys(&self) -> Result<Keys> {
         let ctx = self.ctx;
         ctx.observe_auto_seal().await;
         let mut keys = match Keys::find_stored(ctx).await {
@@ -59,7 +63,7 @@ impl HealthCheck<'_> {
     ) -> Result<Option<Keys>> {
         let unknown = "voters, lag and snapshots are not checked";
         if !keys.has_token() {
-            found.warn(TOKEN, format!("there is no token: {unknown}"), OTHER_TOKEN);
+            found.fail(TOKEN, format!("there is no token: {unknown}"), OTHER_TOKEN);
             return Ok(None);
         }
         let asked = self.ctx.node(member)?.lookup_self(&keys.token).await;
@@ -92,7 +96,11 @@ impl HealthCheck<'_> {
             }
             saved = Ok(());
         } else if saved.is_ok() && !node.leader().await?.is_self {
-            seen.answering.push(member.to_owned());
+            if node.forwards_plain_requests().await.unwrap_or(false) {
+                seen.has_forwarding_listener = true;
+            } else {
+                seen.answering.push(member.to_owned());
+            }
         }
         let read = match saved {
             Err(error) if error.status() == Some(403) => return Err(error.into()),
@@ -116,19 +124,69 @@ impl HealthCheck<'_> {
             let why = format!("the shares in the unseal Secret would not unseal {member}");
             found.fail("keys-unseal-secret", why, "write today's shares into it");
         }
+        let large = &file.statistics.large;
+        large.check_member(self.ctx, member, found).await?;
         let data = file.statistics.summarize();
+        if let Some(warning) = file.find_old_seal_key()
+            && !found.list.contains(&warning)
+        {
+            found.add(warning);
+        }
         if file.open(keys).is_ok() {
             let keys = keys.clone();
-            match blocking(move || file.find_flaw(&keys)).await? {
-                Some(flaw) => found.fail(
-                    STORE_ENTRIES,
-                    format!("{member} serves, but {flaw}"),
-                    self.suggest("repair"),
-                ),
-                None => found.pass(STORE_ENTRIES, format!("no entry of {member} is damaged")),
-            }
+            let flaw = blocking(move || file.find_flaw(&keys)).await?;
+            found.add(self.judge_entries(member, flaw));
         }
         Ok(Some(data))
+    }
+
+    /// Judges a member whose entries were decrypted.
+    pub(crate) fn judge_entries(&self, member: &str, flaw: Option<String>) -> Finding {
+        match flaw {
+            Some(flaw) => Finding::fail(
+                STORE_ENTRIES,
+                format!("{member} serves, but {flaw}"),
+                self.suggest("repair"),
+            ),
+            None => Finding::pass(STORE_ENTRIES, format!("no entry of {member} is damaged")),
+        }
+    }
+
+    /// Returns the failure of a check that has decrypted no entries.
+    pub(crate) fn describe_untested_entries(why: &dyn Display) -> Finding {
+        let hint = "give what is missing, keys with --keys-file or --keys-command. To do without this test, add --skip-entries";
+        Finding::fail(
+            UNCHECKED,
+            format!("the entries are not checked: {why}"),
+            hint,
+        )
+    }
+}
+
+impl HealthReport {
+    fn list_failed(&self) -> impl Iterator<Item = &str> {
+        let failed = self
+            .findings
+            .iter()
+            .filter(|it| it.status == CheckStatus::Fail);
+        failed.map(|it| it.id.as_str())
+    }
+
+    /// True if nothing has failed, and no entry was decrypted yet.
+    pub(crate) fn lacks_entries(&self) -> bool {
+        self.list_failed().next().is_none()
+            && !self.findings.iter().any(|it| it.id == STORE_ENTRIES)
+    }
+
+    /// True if an entry of a member does not decrypt.
+    pub(crate) fn has_damage(&self) -> bool {
+        self.list_failed().any(|it| it == STORE_ENTRIES)
+    }
+
+    /// True if each check that fails says only that something could not be seen.
+    pub(crate) fn is_undecided(&self) -> bool {
+        self.list_failed()
+            .all(|it| [UNCHECKED, TOKEN].contains(&it))
     }
 }
 
@@ -147,18 +205,14 @@ pub(crate) fn judge_snapshot(
     };
     let name = format!("the {kind} of {member}");
     if file.is_of_store && file.has_auto_seal() {
-        let found = format!("{name} is whole. Only a start shows that its seal works");
-        return Finding::pass(id, found);
+        return Finding::pass(id, format!("{name} is whole"));
     }
     if file.sealed_sums.is_empty() && !file.is_of_store {
         let why = format!("{name} is not whole: its seal does not work");
         return Finding::fail(id, why, diagnosis);
     }
     if seal.as_ref().is_some_and(|it| !it.is_shamir()) {
-        return Finding::pass(
-            id,
-            format!("{name} is whole, and the seal encrypts. Only a start shows that it decrypts"),
-        );
+        return Finding::pass(id, format!("{name} is whole, and the seal encrypts"));
     }
     let needed = seal.map_or(1, |it| it.secret_threshold);
     if keys.count_distinct_shares() < needed as usize {

@@ -27,7 +27,7 @@ pub(super) const OWN: [&str; 6] = [
 /// Flags that name the server and its runs.
 pub(super) const TARGET: [&str; 4] = ["unit", "container", "work-dir", "journal"];
 /// Flags about the move of the data, which the machines that join have no part in.
-pub(super) const OF_FIRST: [&str; 15] = [
+pub(super) const OF_FIRST: [&str; 16] = [
     "runbook",
     "voters",
     "from",
@@ -39,13 +39,14 @@ pub(super) const OF_FIRST: [&str; 15] = [
     "from-snapshot",
     "from-directory",
     "lose-entries",
+    "lose-writes-of",
     "token-out",
     "cluster-id",
     "repo",
     "cluster-dir",
 ];
 /// Flags that only answer questions. Without them a run asks.
-pub(super) const ANSWERS: [&str; 2] = ["yes", "confirm-outage"];
+pub(super) const ANSWERS: [&str; 3] = ["yes", "confirm-outage", "no-rollback"];
 /// Flags that are heeded also where there is nothing to do.
 pub(super) const OUTPUT: [&str; 4] = ["json", "quiet", "verbose", "dry-run"];
 
@@ -116,12 +117,6 @@ impl<'a> GivenFlags<'a> {
             }));
         }
         Self { root, all }
-    }
-
-    /// Adds a flag without a value, as if it had been given.
-    pub fn add(&mut self, name: &str) {
-        let name = name.to_owned();
-        self.all.push(Flag { name, value: None });
     }
 
     /// Lists those with one of these names.

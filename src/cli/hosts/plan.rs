@@ -13,12 +13,11 @@ mod rolling;
 #[cfg(test)]
 mod tests;
 
-pub(super) use self::migrate::may_offer_reads;
 use super::request::{HostsRequest, Verb};
 use super::status::{Next, Run, Status};
 use crate::context::TOKEN_OUT;
 use crate::model::{KeysUse, Syntax};
-use crate::session::{CommandError, Exit};
+use crate::session::{CommandError, Exit, RefusedCommand};
 
 const DRY_RUN: &str = "--dry-run";
 
@@ -138,6 +137,9 @@ impl<'a> Planner<'a> {
             Verb::Resume | Verb::RollBack => self.find_operation()?,
             _ => self.request.command.to_owned(),
         };
+        if self.request.verb == Verb::RollBack {
+            self.check_follows_no_refusal(&command)?;
+        }
         match (
             self.request.verb,
             Verb::of(&command).unwrap_or(Verb::Migrate),
@@ -188,6 +190,34 @@ impl<'a> Planner<'a> {
             runs.filter(|it| is_own(it) || self.request.verb == Verb::Resume && !it.finished);
         let newest = runs.max_by_key(Run::rank);
         Ok(newest.map_or_else(String::new, |it| it.command))
+    }
+
+    /// Refuses a rollback without a name that would undo the operation before a refused command.
+    fn check_follows_no_refusal(&self, operation: &str) -> Flow {
+        let Some((_, newest)) = self.find_newest_run()? else {
+            return Ok(());
+        };
+        let refused = if newest.finished {
+            let all = self.list_all()?;
+            let ends = all.iter().filter_map(|it| it.1.run.as_ref()?.ended_at);
+            let refused = self.request.refused.as_ref();
+            let refused = refused.filter(|it| it.follows(ends.max()));
+            refused
+                .filter(|_| !newest.rolling_back)
+                .map(|it| &it.command)
+        } else {
+            let is_meant = [&newest.command, ""].contains(&operation) || newest.command == "join";
+            (!is_meant && !newest.has_changes).then_some(&newest.command)
+        };
+        let Some(refused) = refused else {
+            return Ok(());
+        };
+        let earlier = Some(operation).filter(|it| !it.is_empty());
+        let earlier = earlier.unwrap_or("migrate-raft");
+        let why = RefusedCommand::explain(refused, format!("`{earlier}`"));
+        let named = self.format(&format!("rollback {earlier}")) + "    # only if you mean that run";
+        let next = [self.format("history"), named];
+        Err(CommandError::new(Exit::Preflight, why).hints(next).into())
     }
 
     /// Returns the run of all machines that a command without a name means.

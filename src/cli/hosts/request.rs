@@ -10,7 +10,7 @@ use super::flags::{GivenFlags, TARGET};
 use crate::cli::keys::KeysArgs;
 use crate::cli::target::PlatformKind;
 use crate::model::{RemoteCaller, Syntax};
-use crate::session::{CommandError, Exit, OrExit, Result, join_flags};
+use crate::session::{CommandError, Exit, OrExit, RefusedCommand, Result, join_flags};
 
 /// The commands that are planned alike.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -67,6 +67,8 @@ pub(in crate::cli) struct HostsRequest<'a> {
     pub(super) sends_snapshot: bool,
     /// The text of the file that `--seal` names on this machine.
     pub(super) seal_stanza: String,
+    /// The last command on these machines that has failed.
+    pub(super) refused: Option<RefusedCommand>,
     /// A space and the flag that gave the keys.
     keys: String,
 }
@@ -110,6 +112,7 @@ impl<'a> HostsRequest<'a> {
             snapshot: argument("file"),
             sends_snapshot: argument("file").is_some_and(|it| it == "-" || Path::new(&it).exists()),
             seal_stanza: String::new(),
+            refused: None,
             keys: match (file, keys.flag_to_repeat()) {
                 (None, flag) => format!(" {}", flag.unwrap_or("--keys-file FILE")),
                 (file, _) => join_flags([("keys-file", file)]),
@@ -162,7 +165,7 @@ impl<'a> HostsRequest<'a> {
             server: self.flags.list_named(&TARGET),
             keys: self.keys.clone(),
             run: self.run.clone(),
-            machine: String::new(),
+            ..RemoteCaller::default()
         }
     }
 

@@ -3,24 +3,28 @@
 //! The machines do the work and keep the journals. So this one may go at any time.
 
 use std::fs::File;
-use std::io::Write;
-use std::process::{Command, Output, Stdio};
+use std::io::{self, BufReader, Write};
+use std::process::{ChildStdin, ChildStdout, Command, Output, Stdio};
 
 use secrecy::SecretString;
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
+use super::cipher;
 use crate::attach::can_ask;
 use crate::context::Keys;
 use crate::model::{CALLER, RemoteCaller, VERSION, quote};
 use crate::session::{CommandError, Exit, OrExit, Result};
 
+/// The output of a script on a machine.
+type Answer = BufReader<ChildStdout>;
+
 /// The exit code of `ssh` itself.
 const NOT_CONNECTED: i32 = 255;
-/// Writes the keys to a file in the machine's memory. It stays until `baoctl` opens it in the next moment, or for a
+/// Decrypts the keys into a file in the machine's memory. It stays until `baoctl` opens it in the next moment, or for a
 /// minute if this process dies.
-const KEEP_KEYS: &str = "file=$(mktemp /run/baoctl-keys-XXXXXX) && cat >$file && echo $file; \
-                         (sleep 60; rm -f $file) </dev/null >/dev/null 2>&1 &";
+const KEEP_KEYS: &str = "file=$(mktemp /run/baoctl-keys-XXXXXX) || exit; baoctl transfer receive $file; code=$?; \
+                         (sleep 60; rm -f $file) </dev/null >/dev/null 2>&1 & echo $file; exit $code";
 
 /// Prints the system, then the version and the checksum of `baoctl` if there is one.
 const DESCRIBE: &str =
@@ -55,6 +59,11 @@ impl Machine {
             machine: name.to_owned(),
             ..caller.clone()
         })
+    }
+
+    /// Gives the runs that later calls start this id of their operation.
+    pub fn set_operation(&mut self, id: Option<String>) {
+        self.0.operation = id;
     }
 
     /// Returns the name that `ssh` knows.
@@ -112,8 +121,11 @@ impl Machine {
         let Some(keys) = keys else {
             return Ok(command);
         };
-        let sent = self.run(KEEP_KEYS, &keys.to_json())?;
-        let file = self.check(&sent, "cannot write to /run there")?;
+        let send = |from: &mut Answer, to| {
+            cipher::send(&keys.to_json(), &mut *from, to)?;
+            io::read_to_string(from)
+        };
+        let file = self.transfer(KEEP_KEYS, "cannot write the keys to /run there", send)?;
         let file = quote(file.trim());
         Ok(format!("exec 3<{file}; rm {file}; {command} --keys-fd=3"))
     }
@@ -180,14 +192,36 @@ impl Machine {
     }
 
     /// Reads the file of `--token-out`; `None` if the operator has moved it.
-    pub fn read_token(&self, file: &str) -> Option<SecretString> {
-        let text = Zeroizing::new(
-            self.run(&format!("cat {} 2>/dev/null", quote(file)), b"")
-                .ok()?
-                .stdout,
-        );
-        let token = str::from_utf8(&text).ok()?.trim();
-        (!token.is_empty()).then(|| token.into())
+    pub fn read_token(&self, file: &str) -> Result<Option<SecretString>> {
+        let text = self.fetch_secret(file)?;
+        let token = str::from_utf8(&text).unwrap_or_default().trim();
+        Ok((!token.is_empty()).then(|| token.into()))
+    }
+
+    /// Reads a file with keys or a token. A missing one is empty.
+    pub fn fetch_secret(&self, file: &str) -> Result<Zeroizing<Vec<u8>>> {
+        let script = format!("exec baoctl transfer send -- {}", quote(file));
+        let receive = |from: &mut Answer, to| cipher::receive(from, to);
+        self.transfer(&script, &format!("cannot read {file} there"), receive)
+    }
+
+    /// Runs a script with `baoctl transfer`, and talks to it.
+    fn transfer<T>(
+        &self,
+        script: &str,
+        why: &str,
+        talk: impl FnOnce(&mut Answer, ChildStdin) -> io::Result<T>,
+    ) -> Result<T> {
+        let mut command = self.ssh(false, &format!("{PATH}; {script}"));
+        command.stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut child = command.spawn().or_exit(Exit::Usage, &NO_SSH)?;
+        let result = match child.stdout.take().zip(child.stdin.take()) {
+            Some((from, to)) => talk(&mut BufReader::new(from), to),
+            None => Err(io::ErrorKind::BrokenPipe.into()),
+        };
+        self.check(&child.wait_with_output()?, why)?;
+        let result = result.map_err(|error| format!("{}: {why}: {error}", self.name()));
+        result.or_exit(Exit::Failed, &["the same command"])
     }
 
     /// Removes [`SENT_SNAPSHOT`]. `rm` shows its own failure.

@@ -14,6 +14,8 @@ pub(super) struct Status {
     pub survey: Option<crate::context::Survey>,
     /// True if its configuration has `disable_standby_reads`.
     pub consistent_reads: Option<bool>,
+    /// True if its server drops that setting at its start.
+    pub ignores_consistent_reads: bool,
     pub cluster_address: Option<ClusterAddress>,
     pub cluster_address_error: Option<String>,
 }
@@ -27,6 +29,9 @@ pub(super) struct Run {
     /// The command that starts such a run, as the actions of its runbook show.
     pub command: String,
     pub arguments: super::flags::RunArguments,
+    /// The id that it shares with the runs that the same command has started on other machines.
+    pub operation: Option<String>,
+    pub ended_at: Option<jiff::Timestamp>,
     pub running: bool,
     pub finished: bool,
     pub rolling_back: bool,
@@ -67,6 +72,20 @@ impl Run {
     /// Sorts an unfinished change last, and the others by their start, which begins their id.
     pub fn rank(&self) -> (bool, String) {
         (self.has_changes, self.id.clone())
+    }
+
+    /// True if one command has started this run and the newer one on another machine.
+    pub fn is_part_of(&self, newer: &Self) -> bool {
+        if self.command != newer.command || self.operation != newer.operation {
+            return false;
+        }
+        // Runs that were started on their machine, or by an earlier version, have no id. No machine
+        // finishes before all have changed something, but for the leader of an upgrade.
+        let has_acted = newer.has_changes || newer.finished;
+        let version = |it: &Self| it.arguments.get("to").cloned();
+        self.operation.is_some()
+            || !self.finished
+            || version(self) == version(newer) && (has_acted || version(newer).is_some())
     }
 
     /// True if it changes a cluster on Raft as it is.
@@ -126,6 +145,13 @@ impl Status {
             Next::Nothing if is_empty && self.run_in_force().is_none() => Next::Start,
             next => next,
         }
+    }
+
+    /// True if its server runs on Raft without `disable_standby_reads`.
+    pub fn lacks_consistent_reads(&self) -> bool {
+        let is_raft = |it: &ServerStatus| it.storage_type == StorageKind::Raft.name();
+        self.consistent_reads == Some(false)
+            && (self.survey.is_some() || self.server().is_some_and(is_raft))
     }
 
     /// Returns what the machine has to do next.

@@ -5,8 +5,9 @@ use std::path::PathBuf;
 use super::{add_answer, input, select};
 use crate::cli::keys::{KeysArgs, observe_status};
 use crate::context::Keys;
+use crate::model::RemoteCaller;
 use crate::platform::find_auto_seal;
-use crate::session::{OpenTarget, Result, RunOptions};
+use crate::session::{Exit, OpenTarget, Result, RunOptions};
 use crate::ui;
 
 const FLAGS: &str = "--keys-file FILE";
@@ -40,6 +41,11 @@ pub(in crate::cli) async fn ask_keys(
         KeysNeed::OfRun | KeysNeed::None => None,
     };
     let Some(why) = why else { return Ok(None) };
+    if RemoteCaller::find().is_some() {
+        // `sudo` may record what is typed here. With the flag, the operator's machine asks.
+        let next = "the same command with --keys-file FILE, or with --ask-keys";
+        return Exit::Usage.refuse(why, next);
+    }
     let choices = [
         (
             KeysChoice::File,

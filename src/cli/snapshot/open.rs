@@ -7,7 +7,7 @@ use secrecy::SecretString;
 use zeroize::Zeroizing;
 
 use crate::bao::decode_share;
-use crate::cli::input::open_input;
+use crate::cli::input::open_current;
 use crate::cli::keys::KeysArgs;
 use crate::model::quote;
 use crate::model::spawn_blocking;
@@ -16,7 +16,6 @@ use crate::storage::StorageError;
 use crate::storage::barrier::kv::{KvMount, KvStore, SealedKvStore};
 use crate::storage::barrier::offline::OfflineError;
 use crate::storage::barrier::{BarrierError, UNSEAL_KEYS};
-use crate::storage::input::Preference;
 use crate::storage::shamir::Secret;
 use crate::ui::Progress;
 
@@ -51,6 +50,9 @@ pub(super) struct AccessArgs {
         conflicts_with = "keys"
     )]
     seal_key_file: Option<PathBuf>,
+    /// Read the data directory of file storage, even if a migration has left it or a Raft store lies beside it
+    #[arg(long)]
+    pub old_files: bool,
 }
 
 /// Returns the variable `BAO_name`, or else `VAULT_name`, as `bao` does.
@@ -151,6 +153,7 @@ impl SourceArgs {
         );
         words.extend(keys.map(|it| format!("--keys-file {}", quote_path(it))));
         words.extend(key.map(|it| format!("--seal-key-file {}", quote_path(it))));
+        words.extend(self.access.old_files.then(|| "--old-files".to_owned()));
         words.join(" ")
     }
 
@@ -205,7 +208,7 @@ impl SourceArgs {
     }
 
     fn open(&self) -> Result<SealedKvStore> {
-        let input = open_input(&self.file, Preference::DataDirectory)
+        let input = open_current(&self.file, self.access.old_files)?
             .map_err(|it| self.explain(&it.into()))?;
         let _progress = Progress::new("read the keyring and the mounts");
         SealedKvStore::open(input).map_err(|it| self.explain(&it))

@@ -31,6 +31,11 @@ pub(crate) enum Problem {
     /// It is down, and its store does not open.
     DamagedStore,
     Silent(String),
+    /// It runs, and cannot be asked for its state.
+    Unknown {
+        error: String,
+        cure: String,
+    },
     Empty,
     Sealed,
     /// Its server runs on this storage.
@@ -124,10 +129,16 @@ impl Problem {
             Self::NoLeader => Cure::Recover,
             Self::OtherCluster { .. } | Self::OtherHistory { .. } | Self::NoPeer => Cure::GiveUp,
             Self::SetBack(_)
+            | Self::Unknown { .. }
             | Self::FullVolume(_)
             | Self::ClosedPort { .. }
             | Self::NewerData { .. } => Cure::ByHand,
         }
+    }
+
+    /// True if it is a limit of what can be seen, and says nothing of the member.
+    pub(crate) const fn is_unknown(&self) -> bool {
+        matches!(self, Self::Unknown { .. })
     }
 
     /// Returns the check that fails for it.
@@ -137,6 +148,7 @@ impl Problem {
             Self::Down
             | Self::DamagedStore
             | Self::Silent(_)
+            | Self::Unknown { .. }
             | Self::Empty
             | Self::Sealed
             | Self::OldStorage(_)
@@ -156,6 +168,7 @@ impl Problem {
     pub(crate) fn describe_task(&self) -> Option<String> {
         Some(match self {
             Self::SetBack(plan) => plan.task.clone(),
+            Self::Unknown { cure, .. } => cure.clone(),
             Self::FullVolume(_) => "free some space there, or use a larger volume".to_owned(),
             Self::ClosedPort { .. } => {
                 "open that port between all members, in both directions".to_owned()
@@ -182,6 +195,7 @@ impl fmt::Display for Problem {
             Self::Down => write!(out, "is down"),
             Self::DamagedStore => write!(out, "is down, and its store is damaged"),
             Self::Silent(error) => write!(out, "does not answer: {error}"),
+            Self::Unknown { error, .. } => write!(out, "runs, but cannot be asked: {error}"),
             Self::Empty => write!(out, "is empty: it has joined no cluster"),
             Self::Sealed => write!(out, "is sealed"),
             Self::OldStorage(storage) => write!(out, "runs on {storage} storage"),

@@ -205,6 +205,10 @@ impl<'a> KeptCluster<'a> {
             ProcessState::Down if member.has_damaged_store => Problem::DamagedStore,
             ProcessState::Down => Problem::Down,
             ProcessState::Silent(error) => Problem::Silent(error.clone()),
+            ProcessState::Unknown { error, cure } => Problem::Unknown {
+                error: error.clone(),
+                cure: cure.clone(),
+            },
             ProcessState::Empty => Problem::Empty,
             ProcessState::Sealed => Problem::Sealed,
             ProcessState::Active if member.is_false_leader || is_served => Problem::FalseLeader,

@@ -31,9 +31,8 @@ const STEP_DOWN: Duration = Duration::from_secs(3);
 const REPEATS: usize = 2;
 /// Lines of a log that cover the last start of a server that has ended.
 pub(super) const LOG_LINES: usize = 40;
-/// The words of a server that ends for these reasons.
+/// The words of a server that ends on a full volume.
 const FULL: &str = "no space left on device";
-const DAMAGED: [&str; 2] = ["invalid database", "checksum error"];
 
 impl Survey {
     /// Observes the target. A follower has `patience` to reach the leader's Raft index.
@@ -83,7 +82,11 @@ impl Survey {
         {
             survey.set_back = Some(repairs.plan_return_to_raft().await?);
         }
-        survey.newest_backup = KnownBackup::find_newest(ctx.platform.as_ref());
+        survey.newest_backup = if survey.members.iter().all(MemberSurvey::is_empty) {
+            KnownBackup::find_best(ctx.platform.as_ref())
+        } else {
+            KnownBackup::find_newest(ctx.platform.as_ref())
+        };
         for member in &mut survey.members {
             member.next_version.clone_from(&version);
         }
@@ -220,7 +223,16 @@ impl MemberSurvey {
             let node = ctx.node(&found.member)?;
             let asked = found.ask_server(node.as_ref()).await;
             found.is_hung = matches!(asked, Err(bao::Error::Timeout { .. }));
-            found.process = asked.unwrap_or_else(|it| ProcessState::Silent(it.to_string()));
+            found.process = match asked {
+                Ok(process) => process,
+                Err(error) if error.is_failure_of_server() => {
+                    ProcessState::Silent(error.to_string())
+                }
+                Err(error) => ProcessState::Unknown {
+                    error: error.to_string(),
+                    cure: error.describe_cure().to_owned(),
+                },
+            };
         }
         Ok(found)
     }
@@ -261,7 +273,7 @@ impl MemberSurvey {
         if has_volume && let Ok(voter) = platform.identify_voter(member).await {
             (self.raft_id, self.address) = (Some(voter.id), Some(voter.address));
         }
-        match files.map(|it| StoreLabel::read(&it.store)) {
+        match files.as_ref().map(|it| StoreLabel::read(&it.store)) {
             Some(Ok(label)) => self.store = label,
             Some(Err(StorageError::RaftStore { .. })) => {
                 self.has_damaged_store = !self.is_unsealed();
@@ -275,7 +287,8 @@ impl MemberSurvey {
         }
         if self.process == ProcessState::Down {
             let log = ctx.read_log(member, LOG_LINES).await.join("\n");
-            self.has_damaged_store |= DAMAGED.iter().any(|it| log.contains(it));
+            // The log of a pod is that of one start. That of a machine may tell of an earlier store.
+            self.has_damaged_store |= files.is_none() && ctx.has_logged_damage(member).await;
             self.free_bytes = self.free_bytes.or(log.contains(FULL).then_some(0));
         }
         if self.cluster_id().is_none() {

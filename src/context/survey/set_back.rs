@@ -39,10 +39,7 @@ pub(crate) async fn is_set_back(ctx: &Context) -> Result<bool> {
         let is_locked = log.iter().any(|it| it.contains(LOCKED));
         return Ok(history.is_moved || is_locked && history.cluster_id.is_some());
     };
-    let has_lock = async || {
-        let lock = ctx.platform.read_entry(&first, own_lock::KEY).await;
-        Result::Ok(lock?.is_some())
-    };
+    let has_lock = async || own_lock::has_lock_of_run(ctx).await;
     if volume.raft_files {
         return Ok(history.is_moved || has_lock().await?);
     } else if !history.is_moved && !has_left_raft(ctx).await {

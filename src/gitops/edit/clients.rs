@@ -1,7 +1,7 @@
 //! The addresses of clients, and of Jobs that initialise.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use itertools::Itertools;
 use serde_json::Value;
@@ -57,6 +57,14 @@ pub fn differ_in_service(one: &Value, other: &Value, name: &str) -> bool {
     with_same(one) == with_same(other)
 }
 
+/// True unless the running members would leave the leader's Service without an endpoint.
+///
+/// No member restarts for a commit, so a `service_registration` in Git would not help.
+pub fn can_find_leader(found: &Values<'_>) -> bool {
+    let live = found.checkout.live.as_ref();
+    live.is_none_or(|it| !it.hides_leader())
+}
+
 /// Sends clients to the leader: the other Services reach sealed members as well.
 pub fn use_leader(found: &Values<'_>) -> Result<Part> {
     let checkout = found.checkout;
@@ -64,7 +72,7 @@ pub fn use_leader(found: &Values<'_>) -> Result<Part> {
     let mut part = Part::new(format!("send clients to {to}"), Vec::new());
     // Such servers do not label their leader, so its Service leads nowhere.
     let config = find_config(found.server()).filter(|_| !gets_peers(found));
-    if config.is_some_and(|it| !it.contains("service_registration")) {
+    if !can_find_leader(found) || config.is_some_and(|it| !it.contains("service_registration")) {
         return Ok(part);
     }
     let has_followers = found.release.replicas > 1;
@@ -133,7 +141,11 @@ pub fn leave_leader(found: &Values<'_>, texts: &BTreeMap<PathBuf, String>) -> Pa
     let (name, from) = (&found.fullname, leader(&found.fullname));
     let mut part = Part::new(format!("send clients of {from} to {name}"), Vec::new());
     let mut places = Vec::new();
-    for document in clients(found) {
+    // The server's own chart makes that Service only where it has one.
+    let chart = found.installer.chart.directory.as_ref();
+    let chart = chart.filter(|_| found.installer.chart.key.is_none());
+    let is_of_chart = |file: &Path| chart.is_some_and(|it| file.starts_with(it));
+    for document in clients(found).filter(|it| !is_of_chart(&it.file)) {
         let text = &document.text;
         let mut changes = replace_hosts(
             text,
@@ -149,7 +161,7 @@ pub fn leave_leader(found: &Values<'_>, texts: &BTreeMap<PathBuf, String>) -> Pa
         part.edits.extend(document.edit_all(changes));
     }
     let mut scripts = found.checkout.other_files_with(&from);
-    scripts.retain(|it| texts.get(it).is_none_or(|text| text.contains(&from)));
+    scripts.retain(|it| !is_of_chart(it) && texts.get(it).is_none_or(|text| text.contains(&from)));
     places.extend(scripts.iter().map(|it| it.display().to_string()));
     let describe =
         |place| format!("{place} names {from}, which a server without Raft lacks: use {name}");

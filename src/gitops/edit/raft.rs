@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::alerts::add_alerts;
 use super::budget;
+use super::clients::can_find_leader;
 use super::members::gets_peers;
 use super::outdated;
 use super::reads;
@@ -11,7 +12,7 @@ use super::scripts::{copy_hook, retry_hook};
 use crate::gitops::find::values::{ConfigOrigin, Values};
 use crate::gitops::find::variables::without_variables;
 use crate::gitops::text::value::fields_of;
-use crate::gitops::text::yaml::{Change, Key, Node, Yaml, below};
+use crate::gitops::text::yaml::{Change, Key, Node, Yaml, below, get, keys};
 use crate::gitops::{Error, Part, Result};
 use crate::platform::kubernetes::change::{
     BUDGET, Budget, CONFIG, CurrentRelease, IMAGE_TAG, ON_DELETE, REPLICAS, ReleaseEdit, STRATEGY,
@@ -24,6 +25,13 @@ use crate::platform::{self, RaftSwitch};
 const PROBE: &str = "livenessProbe.path";
 /// The path of the chart's liveness probe, unless the values name another.
 const LIVENESS: &str = "/v1/sys/health?standbyok=true";
+/// The values by which the chart moves its routes to the leader's Service.
+const ROUTES: [&str; 4] = [
+    "ingress.activeService",
+    "route.activeService",
+    "gateway.httpRoute.activeService",
+    "gateway.tlsRoute.activeService",
+];
 
 /// Switches the release to Raft, or gives one on Raft its members.
 pub fn change(found: &Values<'_>, reads: Option<&ConsistentReads>) -> Result<Part> {
@@ -65,6 +73,7 @@ pub fn change(found: &Values<'_>, reads: Option<&ConsistentReads>) -> Result<Par
         own.push((*path, node));
     }
     own.extend(keep_probe(found, &edit));
+    own.extend(keep_routes(found));
     own.extend(copy_hook(found).map(|it| ("postStart", Node::List(it))));
     let has_more_members = is_raft && !own.is_empty();
     if let Some(reads) = reads.filter(|_| is_raft) {
@@ -120,6 +129,20 @@ pub fn change(found: &Values<'_>, reads: Option<&ConsistentReads>) -> Result<Par
     Ok(part)
 }
 
+/// Lists the values that keep the chart's routes at their Service, if that of the leader leads nowhere.
+fn keep_routes<'a>(found: &'a Values<'_>) -> impl Iterator<Item = (&'static str, Node)> + 'a {
+    let would_move = |path: &&str| {
+        let route = path.trim_end_matches(".activeService");
+        let route = get(found.server(), &keys(route));
+        is_on(&route["enabled"]) && route["activeService"] != false
+    };
+    let is_needed = !found.is_on_raft() && !can_find_leader(found);
+    let moving = ROUTES
+        .into_iter()
+        .filter(move |it| is_needed && would_move(it));
+    moving.map(|it| (it, Node::Plain("false".to_owned())))
+}
+
 /// Returns the liveness probe that the run has changed already: the repository may have the old one.
 fn keep_probe(found: &Values<'_>, edit: &ReleaseEdit) -> Option<(&'static str, Node)> {
     let probe = &found.server()["livenessProbe"];
@@ -168,7 +191,7 @@ fn compute_change(
         tls: config.tls,
         ca_file: variable(["BAO_CACERT", "VAULT_CACERT"]),
         server_name: found.server_name.clone().or(host),
-        has_leader_service: true,
+        has_leader_service: can_find_leader(found),
         is_rolling: server[STRATEGY]
             .as_str()
             .is_some_and(|it| it == "RollingUpdate" || found.is_computed(it))

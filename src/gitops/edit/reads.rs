@@ -1,4 +1,4 @@
-//! The values of `--consistent-reads` that the switch to Raft does not write by itself.
+//! The values for consistent reads that the switch to Raft does not write by itself.
 
 use super::members::gets_peers;
 use crate::gitops::Result;

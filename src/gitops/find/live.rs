@@ -7,8 +7,10 @@ use serde_json::Value;
 use crate::gitops::credentials;
 use crate::gitops::text::dollar;
 use crate::gitops::text::shell::replace_matches;
+use crate::model::StorageKind;
 use crate::platform::config::{ServerConfig, have_same_seals};
 use crate::platform::kubernetes::change::find_config;
+use crate::platform::kubernetes::change::registers_pod;
 
 /// The difference with which a server would start empty.
 pub(super) const DATA_DIRECTORY: &str = "the data directory";
@@ -32,6 +34,13 @@ impl LiveRelease {
         let values = key.map_or(&self.values, |it| &self.values[it]);
         let config = find_config(&values["server"])?;
         (!credentials::has_any(&config) && !credentials::has_any(&self.config)).then_some(values)
+    }
+
+    /// True if its members run on Raft and do not label their leader, whose Service leads nowhere then.
+    pub(crate) fn hides_leader(&self) -> bool {
+        let config = ServerConfig::parse(&self.config);
+        config.is_ok_and(|it| it.storage == StorageKind::Raft.name())
+            && !registers_pod(&self.config)
     }
 
     /// Names what differs from a configuration in Git, apart from the storage and from its variables.

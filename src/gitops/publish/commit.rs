@@ -24,7 +24,7 @@ pub fn commit(root: &Path, change: &Change, branch: &Branch) -> Result<String> {
         git(root, &["push", "--set-upstream", "origin", name])?;
     }
     match (branch.pull_request, branch.push) {
-        (true, _) => open_request(root, branch),
+        (true, _) => open_request(root, branch, change.has_hazards()),
         (false, true) => Ok(format!("pushed branch {name}")),
         (false, false) => Ok(format!("committed to branch {name}")),
     }

@@ -40,7 +40,9 @@ fn find_base(root: &Path) -> Option<String> {
 }
 
 /// Opens the request for a pushed branch. If the host's name says nothing, it tries each program.
-pub(super) fn open_request(root: &Path, branch: &Branch) -> Result<String> {
+///
+/// Neither service merges a draft.
+pub(super) fn open_request(root: &Path, branch: &Branch, is_draft: bool) -> Result<String> {
     let remote = git(root, &["remote", "get-url", "origin"])?;
     let address = remote.split_once("://").map_or(&*remote, |it| it.1);
     let address = address.split_once('@').map_or(address, |it| it.1);
@@ -56,10 +58,12 @@ pub(super) fn open_request(root: &Path, branch: &Branch) -> Result<String> {
     for forge in named.map_or(&FORGES[..], std::slice::from_ref) {
         let [head, description, onto] = forge.flags;
         let mut arguments = forge.create.to_vec();
+        arguments.extend(is_draft.then_some("--draft"));
         arguments.extend([head, name]);
         arguments.extend(base.iter().flat_map(|base| [onto, base]));
         arguments.extend(["--title", title, description, body]);
         match run(forge.program, root, &arguments, &[]) {
+            Ok(printed) if is_draft => return Ok(format!("opened {} as a draft", printed.trim())),
             Ok(printed) => return Ok(format!("opened {}", printed.trim())),
             // A program that has run says more than one that is missing.
             Err(error @ Error::Program { .. }) => failure = error,

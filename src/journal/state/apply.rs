@@ -102,6 +102,10 @@ impl State {
                 self.check_direction(true)?;
                 self.check_kind(action)
             }
+            Record::Withdrawing { action, .. } | Record::Withdrawn { action, .. } => {
+                self.check_direction(false)?;
+                self.check_kind(action)
+            }
             Record::Finished => self.check_direction(false),
             Record::RolledBack => self.check_direction(true),
             Record::Mark {
@@ -188,6 +192,10 @@ impl State {
             }
             Record::Mark { mark } => self.mark(*mark, time),
             Record::Rewound { steps, .. } => self.rewind(steps),
+            Record::Withdrawing { action, .. } => self.reopen(action),
+            Record::Withdrawn { action, .. } => {
+                self.actions.remove(&(action.step.clone(), action.index));
+            }
             Record::Finished | Record::RolledBack => self.end(time),
             Record::RollingBack { lost_writes, why } => {
                 // A later process continues the rollback of an earlier one: the first reason
@@ -378,6 +386,20 @@ impl State {
         state
     }
 
+    /// Drops the result and the facts of an action. Its effect is unknown until it is observed.
+    fn reopen(&mut self, action: &ActionId) {
+        let state = self.entry(action);
+        (state.result, state.open_intents) = (None, 1);
+        self.drop_facts(|fact| fact.from.0 == action.step && fact.from.1 == action.index);
+    }
+
+    fn drop_facts(&mut self, is_dropped: impl Fn(&Fact) -> bool) {
+        for found in self.facts.values_mut() {
+            found.retain(|fact| !is_dropped(fact));
+        }
+        self.facts.retain(|_, found| !found.is_empty());
+    }
+
     fn rewind(&mut self, steps: &[String]) {
         for ((step, _), state) in &mut self.actions {
             if steps.contains(step) {
@@ -385,10 +407,7 @@ impl State {
                 state.open_intents = 0;
             }
         }
-        for found in self.facts.values_mut() {
-            found.retain(|fact| !steps.contains(&fact.from.0));
-        }
-        self.facts.retain(|_, found| !found.is_empty());
+        self.drop_facts(|fact| steps.contains(&fact.from.0));
         self.confirmed.retain(|(step, _)| !steps.contains(step));
         if let Some(outage) = self.outages.last_mut() {
             (outage.ended, outage.unseen) = (None, None);

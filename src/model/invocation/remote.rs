@@ -36,10 +36,12 @@ pub(crate) struct RemoteCaller {
     pub(crate) run: Option<String>,
     /// The machine that gets this call.
     pub(crate) machine: String,
+    /// The id that the runs of this operation share on all machines.
+    pub(crate) operation: Option<String>,
 }
 
 impl RemoteCaller {
-    pub(super) fn find() -> Option<Self> {
+    pub(crate) fn find() -> Option<Self> {
         serde_json::from_str(&std::env::var(CALLER).ok()?).ok()
     }
 

@@ -319,6 +319,9 @@ fn raft_options(path: &str, switch: &RaftSwitch, peers: &RaftPeers) -> Value {
     }
     if let Some(size) = switch.max_entry_size {
         options["max_entry_size"] = json!(size.to_string());
+        if let Some(size) = crate::storage::key::find_transaction_limit(size) {
+            options["max_transaction_size"] = json!(size.to_string());
+        }
     }
     options
 }

@@ -83,7 +83,7 @@ pub(super) fn inspect(installation: &Installation) -> Result<Vec<Finding>> {
         findings.push(Finding::warn(
             "host-trial",
             format!("{PLAIN_TRIAL} is set: the trial runs only the program of {name}"),
-            "a fault of its unit, container or configuration shows in the outage: use --max-outage",
+            "a fault of its unit, container or configuration shows only in the outage",
         ));
     }
     Ok(findings)

@@ -261,7 +261,7 @@ impl Platform for HostPlatform {
 
     fn run_dir(&self) -> &Path {
         // There is no error to return here. The first use of the directory reports it.
-        let _ = files::create_private_directory(&self.run_dir);
+        let _ = files::create_run_directory(&self.run_dir);
         &self.run_dir
     }
 

@@ -10,7 +10,7 @@ use super::platform::HostPlatform;
 use crate::model::{Meter, StorageKind};
 use crate::platform::config::{DISABLE_STANDBY_READS, disable_standby_reads};
 use crate::platform::local::{Machine, standbys::save_running_store};
-use crate::platform::standbys::{ConsistentReads, Standbys};
+use crate::platform::standbys::{ConsistentReads, STANDBY_READS, Standbys};
 use crate::platform::{RaftSwitch, Result, ensure};
 
 impl HostPlatform {
@@ -26,7 +26,8 @@ impl HostPlatform {
         }
         ensure!(
             config.parsed.storage != StorageKind::Raft.name(),
-            "{} is on Raft already, so baoctl does not change it: add `{DISABLE_STANDBY_READS} = true`",
+            "{} is on Raft already, so baoctl does not change it: add `{DISABLE_STANDBY_READS} = true`, so that \
+             clients read their own writes, or give that up with --{STANDBY_READS}",
             config.file.display()
         );
         disable_standby_reads(&text)

@@ -18,6 +18,7 @@ use crate::journal::Armed;
 use crate::model::{CheckStatus, Finding, quote};
 use crate::platform::kubernetes::{matching_name, sample_names};
 use crate::platform::local::Machine;
+use crate::platform::retention::name_verified_mark;
 use crate::platform::schedule::{
     LOGIN, LoginWriter, SCRIPT, Schedule, ScheduledJob, Scheduler, judge_job,
 };
@@ -365,6 +366,13 @@ impl Scheduler for HostPlatform {
         )
         .await?;
         Ok(!path_of_mark(&self.installation.name).exists())
+    }
+
+    async fn mark_verified(&self, of: &Schedule, name: &str, _: &Armed) -> Result<()> {
+        let mark = self
+            .backup_directory(of)
+            .join(name_verified_mark(&of.prefix));
+        Ok(write_private(&mark, name.as_bytes())?)
     }
 
     async fn measure_room(&self, of: &Schedule) -> Option<u64> {

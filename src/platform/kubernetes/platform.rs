@@ -29,7 +29,7 @@ use super::secrets::{SecretStore, wipe};
 use super::volume::access::{Options as VolumeOptions, VolumeAccess};
 use super::volume::pebbledb::kept_in_store;
 use crate::bao::{HttpNode, Transport};
-use crate::files::{self, create_private_directory, file_error};
+use crate::files::{self, create_run_directory, file_error};
 use crate::journal::Armed;
 use crate::model::{Finding, StorageKind, Target};
 use crate::platform::config::hcl::Object;
@@ -430,7 +430,7 @@ impl Platform for KubernetesPlatform {
     fn run_dir(&self) -> &Path {
         // This method cannot return an error. A directory that cannot be created shows at its first
         // use.
-        let _ = create_private_directory(&self.options.run_dir);
+        let _ = create_run_directory(&self.options.run_dir);
         &self.options.run_dir
     }
 

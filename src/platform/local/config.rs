@@ -88,6 +88,9 @@ impl RaftMember {
         );
         if let Some(size) = self.max_entry_size {
             let _ = writeln!(options, "  max_entry_size = \"{size}\"");
+            if let Some(size) = crate::storage::key::find_transaction_limit(size) {
+                let _ = writeln!(options, "  max_transaction_size = \"{size}\"");
+            }
         }
         options
     }

@@ -36,10 +36,8 @@ pub(super) use machine::{Machine, Service};
 pub(super) use migrate::try_migrate;
 pub use platform::{CreateOptions, LocalPlatform, MemberStatus};
 pub(crate) use protection::Protection;
-pub use sample::{
-    Sample, SampleData, SampleOptions, copy_source, keep_keys_of, make_source, verify,
-};
-pub(crate) use sample::{keep_keys, start_on_copy};
+pub(crate) use sample::start_on_copy;
+pub use sample::{Sample, SampleData, SampleOptions, make_source, verify};
 pub(super) use servers::{discard_own_scratch, start_own_scratch};
 pub(super) use topology::Member;
 pub(super) use volume::NODE_ID;

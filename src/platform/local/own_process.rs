@@ -23,8 +23,8 @@ pub(super) struct OwnProcess {
     pub program: PathBuf,
     pub files: NodeFiles,
     pub member: Member,
-    /// The text of the configuration that the next start uses.
-    pub config: String,
+    /// The text of the configuration that the next start uses, or why there is none.
+    pub config: std::result::Result<String, String>,
 }
 
 #[async_trait]
@@ -36,11 +36,11 @@ impl Service for OwnProcess {
     async fn start(&self) -> Result<()> {
         binary::check(&self.program)?;
         check_ports(&self.member)?;
-        let files = &self.files;
+        let (files, config) = (&self.files, self.config.clone().map_err(Error::Refused)?);
         for directory in [files.directory(), &files.data(), &files.audit()] {
             files::create_private_directory(directory)?;
         }
-        files::write_private(&files.config(), self.config.as_bytes())?;
+        files::write_private(&files.config(), config.as_bytes())?;
         process::spawn(&self.program, files)
     }
 

@@ -97,6 +97,7 @@ impl LocalPlatform {
         );
         let topology = Topology::new(&work_dir, resolve(bao)?, options)?;
         topology.save(&work_dir)?;
+        files::ignore_directory(&work_dir)?;
         Ok(Self::new(work_dir, topology))
     }
 
@@ -127,9 +128,11 @@ impl LocalPlatform {
     }
 
     /// Gives the seal in a configuration to all servers, before the first of them starts.
-    pub(crate) fn set_seal(&self, config: &str) -> Result<()> {
+    ///
+    /// With a `file` that has this text, the work directory records only that path.
+    pub(crate) fn set_seal(&self, config: &str, file: Option<PathBuf>) -> Result<()> {
         let mut topology = self.topology();
-        topology.seal = copy_stanzas(config)?;
+        (topology.seal, topology.seal_file) = (copy_stanzas(config)?, file);
         ensure!(!topology.seal.is_empty(), "it has no `seal` stanza");
         topology.save(&self.work_dir)
     }
@@ -234,7 +237,10 @@ impl Machine for LocalPlatform {
         let topology = self.topology().clone();
         let member = topology.server(member)?;
         Ok(Box::new(OwnProcess {
-            config: config::member(&topology, member, &files),
+            config: topology
+                .check_seal()
+                .map(|()| config::member(&topology, member, &files))
+                .map_err(|it| it.to_string()),
             member: topology.with_current_ports(member),
             program: topology.bao,
             files,

@@ -4,7 +4,7 @@
 //! directory records its protection before it has any data, so every later command applies it too.
 
 use std::fmt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use tokio::process::{Child, Command};
@@ -15,7 +15,7 @@ use super::{LocalPlatform, SCRATCH, json, sandbox};
 use crate::bao::Keys;
 use crate::files::{self, file_error};
 use crate::model::Meter;
-use crate::platform::{Result, refused};
+use crate::platform::{Result, find_auto_seal, refused};
 use crate::storage::barrier::offline::{EntryEdits, OfflineError, StoredCopy};
 
 const FILE: &str = "protection.json";
@@ -37,7 +37,7 @@ pub(crate) enum Protection {
 
 impl Protection {
     /// Records the best protection that this machine has. `seal` is the type of an auto-unseal.
-    pub(super) fn establish(platform: &LocalPlatform, seal: Option<&str>) -> Result<()> {
+    fn establish(platform: &LocalPlatform, seal: Option<&str>) -> Result<()> {
         let (topology, work_dir) = (platform.topology().clone(), platform.work_dir());
         let servers = topology.members.iter().chain([&topology.scratch]);
         let ports = servers.flat_map(|it| [it.api_port, it.cluster_port]);
@@ -71,6 +71,24 @@ impl Protection {
 }
 
 impl LocalPlatform {
+    /// True if the servers have a copy of the operator's data, and not sample data.
+    pub(crate) fn has_copy(&self) -> bool {
+        self.work_dir().join(FILE).exists()
+    }
+
+    /// Protects the servers before they get a copy. Of its keys, only the path of their file stays.
+    pub(crate) async fn prepare_for_copy(&self, keys_file: Option<&Path>) -> Result<()> {
+        Protection::establish(self, find_auto_seal(self).await.as_deref())?;
+        let mut topology = self.topology();
+        topology.keys_file = keys_file.and_then(|it| std::path::absolute(it).ok());
+        topology.save(self.work_dir())
+    }
+
+    /// Returns the file of the keys that the rehearsal was started with.
+    pub fn keys_file(&self) -> Option<PathBuf> {
+        self.topology().keys_file.clone()
+    }
+
     /// Returns the edits that a copy needs before a server of the work directory opens it.
     pub(super) async fn prepare_copy(
         &self,

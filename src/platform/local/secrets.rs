@@ -10,7 +10,7 @@ use zeroize::Zeroizing;
 use super::machine::Machine;
 use crate::files::{self, file_error};
 use crate::journal::Armed;
-use crate::platform::{Result, SecretData, SecretName, Secrets, bail, ensure, refused};
+use crate::platform::{Result, SecretData, SecretName, Secrets, bail, refused};
 
 #[async_trait]
 impl<T: Machine> Secrets for T {
@@ -65,11 +65,7 @@ fn write(path: &Path, data: &SecretData) -> Result<()> {
     if let Some(directory) = path.parent() {
         files::create_private_directory(directory)?;
     }
-    files::write_private(path, &bytes)?;
-    let is_same = files::read_if_exists(path)?.map(Zeroizing::new) == Some(bytes);
-    let path = path.display();
-    ensure!(is_same, "{path} differs from what was written to it");
-    Ok(())
+    Ok(files::write_keys(path, &bytes)?)
 }
 
 #[cfg(test)]

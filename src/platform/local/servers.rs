@@ -102,6 +102,7 @@ impl ScratchServer for LocalPlatform {
         armed: &Armed,
     ) -> Result<Option<StartedScratch>> {
         self.discard_scratch(armed).await?;
+        self.topology().check_seal()?;
         let mut seal = self.topology().seal.clone();
         if let Some(change) = options.change {
             seal = change_seals(&seal, &seal, change)?;
@@ -141,7 +142,7 @@ pub(in crate::platform) async fn start_own_scratch(
     let api = HttpNode::new(SCRATCH, &member.api())?;
     let server = OwnProcess {
         program: machine.program(),
-        config: config::scratch(&member, &files) + seal,
+        config: Ok(config::scratch(&member, &files) + seal),
         member,
         files,
     };

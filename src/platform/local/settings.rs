@@ -55,7 +55,7 @@ impl ServerSettings for LocalPlatform {
         let PlannedText { before, then, .. } = self.plan_seal(before, change)?;
         keep(self.run_dir(), &before)?;
         let mut topology = self.topology();
-        topology.seal = then;
+        (topology.seal, topology.seal_file) = (then, None);
         topology.save(self.work_dir())
     }
 

@@ -15,6 +15,7 @@ use crate::journal::Armed;
 use crate::model::{Meter, StorageKind};
 use crate::platform::stores::USUAL_NAMES;
 use crate::platform::{FoundStore, PEBBLEDB_LOCK, Result, SourceDirectory, Stores};
+use crate::storage::data_dir::is_foreign_lock;
 use crate::storage::{DigestList, SourceState};
 
 /// Lists the stores at the top of one directory.
@@ -22,11 +23,10 @@ fn find_stores(directory: &Path) -> Vec<FoundStore> {
     let has = |name: &str| directory.join(name).is_file();
     let mut names = names(directory).unwrap_or_default().into_iter();
     let has_manifest = names.any(|it| it.starts_with("MANIFEST-"));
+    let lock = directory.join("core/_migration");
+    let is_moved = lock.is_file() && !std::fs::read(lock).is_ok_and(|it| is_foreign_lock(&it));
     let kinds = [
-        (
-            StorageKind::File,
-            has("core/_keyring") && !has("core/_migration"),
-        ),
+        (StorageKind::File, has("core/_keyring") && !is_moved),
         (StorageKind::Pebbledb, has_manifest && !has(PEBBLEDB_LOCK)),
         (StorageKind::Raft, has(RAFT[0])),
     ];

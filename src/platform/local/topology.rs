@@ -11,7 +11,9 @@ use super::layout::SCRATCH;
 use super::platform::CreateOptions;
 use super::ports::find_free_ports;
 use crate::bao::AuditDevice;
+use crate::files::read_text;
 use crate::model::StorageKind;
+use crate::platform::config::seal::copy_stanzas;
 use crate::platform::{RaftSwitch, Result, bail, refused};
 
 const FILE: &str = "local.json";
@@ -88,6 +90,12 @@ pub(super) struct Topology {
     /// The stanzas by which every server unseals itself, in HCL; empty for unseal shares.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub seal: String,
+    /// The operator's file with those stanzas. They may hold a key, so they are read from there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seal_file: Option<PathBuf>,
+    /// The operator's file with the keys of the data that the servers have a copy of.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keys_file: Option<PathBuf>,
     /// All applied configurations. The last one is in force; its revision is its number.
     history: Vec<Applied>,
 }
@@ -108,6 +116,8 @@ impl Topology {
                 .collect(),
             audit: options.audit,
             seal: String::new(),
+            seal_file: None,
+            keys_file: None,
             history: vec![Applied {
                 storage: options.storage,
                 switch: None,
@@ -119,7 +129,7 @@ impl Topology {
     /// Reads the file of a work directory.
     pub fn load(work_dir: &Path) -> Result<Self> {
         let path = work_dir.join(FILE);
-        let Some(topology) = json::read::<Self>(&path)? else {
+        let Some(mut topology) = json::read::<Self>(&path)? else {
             let work_dir = work_dir.display();
             bail!(
                 "{work_dir} has no {FILE}, so it is not the work directory of local servers; create one with \
@@ -130,12 +140,32 @@ impl Topology {
             let (path, found) = (path.display(), topology.version);
             bail!("{path} has format {found}, but this version of baoctl reads format {VERSION}");
         }
+        if let Some(file) = &topology.seal_file {
+            // Without it the servers can still be stopped and removed.
+            let stanzas = read_text(file).ok().and_then(|it| copy_stanzas(&it).ok());
+            topology.seal = stanzas.unwrap_or_default();
+        }
         Ok(topology)
+    }
+
+    /// Refuses to start a server without the seal of the operator's file.
+    pub fn check_seal(&self) -> Result<()> {
+        match self.seal_file.as_ref().filter(|_| self.seal.is_empty()) {
+            Some(file) => bail!(
+                "cannot read the `seal` stanza of this rehearsal from {}: put that file back",
+                file.display()
+            ),
+            None => Ok(()),
+        }
     }
 
     /// Writes the file of a work directory.
     pub fn save(&self, work_dir: &Path) -> Result<()> {
-        json::write(&work_dir.join(FILE), self)
+        let mut stored = self.clone();
+        if stored.seal_file.is_some() {
+            stored.seal.clear();
+        }
+        json::write(&work_dir.join(FILE), &stored)
     }
 
     /// Returns the configuration in force.

@@ -15,7 +15,7 @@ use super::staged_data;
 use crate::files::{self, file_error};
 use crate::journal::Armed;
 use crate::model::{Meter, SilentMeter};
-use crate::platform::external::StorageTask;
+use crate::platform::external::{ROWS, RowCount, StorageTask};
 use crate::platform::pebbledb::{LOCK, PEBBLEDB_LOCK, is_pebbledb_file};
 use crate::platform::{Result, StagedData, Volume, Volumes, bail};
 use crate::storage::{self, Digest, DigestList, SavedStore, SourceState, StoreVoter};
@@ -78,6 +78,19 @@ impl<T: Machine> Volumes for T {
         let data = self.data_dir(member, meter).await?;
         let to = to.to_owned();
         blocking(meter, move |relay| data_dir::archive(&data, &to, relay)).await
+    }
+
+    async fn count_rows(&self) -> Result<Option<RowCount>> {
+        let has_counted = self.run_on_storage(StorageTask::CountRows).await?;
+        let Some(copy) = self.find_external_copy()?.filter(|_| has_counted) else {
+            return Ok(None);
+        };
+        let result = files::read_if_exists(&copy.with_file_name(ROWS))?;
+        RowCount::parse(&result.unwrap_or_default()).map(Some)
+    }
+
+    async fn read_entry_limit(&self, member: &str) -> Result<Option<u64>> {
+        Ok(self.raft_member(member)?.max_entry_size)
     }
 
     async fn read_entry(&self, member: &str, key: &str) -> Result<Option<Vec<u8>>> {

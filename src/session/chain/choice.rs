@@ -40,6 +40,7 @@ impl Chain {
             None => self.find_default(choice.purpose),
         };
         self.selected = run.map(|it| it.id);
+        self.is_named = choice.name.is_some();
         self.keep.clone_from(&choice.keep);
         Ok(())
     }
@@ -70,16 +71,18 @@ impl Chain {
         self.list_accepted().rfind(|it| !it.profile.keeps_release())
     }
 
-    /// Passes over no run but refused ones, so that a repeated command never goes further back.
+    /// Returns the run before this one, if its checks have refused this one.
+    pub(super) fn find_before_refused(&self, run: &ChainRun) -> Option<&ChainRun> {
+        let mut before = self.runs.iter().filter(|_| run.state.is_refused());
+        before.rfind(|it| it.id < run.id && !it.is_closed())
+    }
+
+    /// A rollback passes over no run, and other commands only over refused ones.
     fn find_default(&self, purpose: Purpose) -> Option<&ChainRun> {
         let current = self.find_current()?;
-        let mut before = self.runs.iter().filter(|_| current.state.is_refused());
-        let before = before.rfind(|it| it.id < current.id && !it.is_closed());
+        let before = self.find_before_refused(current);
         let other = match purpose {
-            Purpose::Continue => None,
-            Purpose::RollBack => {
-                before.filter(|it| it.has_finished() && !it.state.is_cleaning_up())
-            }
+            Purpose::Continue | Purpose::RollBack => None,
             Purpose::CleanUp => self.list_uncleaned().find(|it| !it.has_ended()).or(before),
             Purpose::Land if before.unwrap_or(current).profile.keeps_release() => {
                 self.find_last_change()

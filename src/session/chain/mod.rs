@@ -4,6 +4,7 @@
 
 mod choice;
 mod directory;
+mod refused;
 mod run;
 mod waiting;
 
@@ -13,6 +14,7 @@ use itertools::Itertools;
 use uuid::Uuid;
 
 pub(crate) use self::choice::{Choice, Purpose};
+pub(crate) use self::refused::RefusedCommand;
 pub(crate) use self::run::ChainRun;
 pub(super) use self::run::OTHER_VOLUME;
 use super::OpenTarget;
@@ -36,6 +38,8 @@ pub(crate) struct Chain {
     pub(crate) runs: Vec<ChainRun>,
     /// The run that the command acts on.
     selected: Option<Uuid>,
+    /// True if the operator has named it.
+    is_named: bool,
     /// Set if its rollback keeps writes.
     pub(super) keep: Option<KeepWrites>,
     /// The unfinished run inside which a repair is about to start.

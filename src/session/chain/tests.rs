@@ -142,13 +142,14 @@ fn repeated_rollback_never_goes_further_back() {
 }
 
 #[test]
-fn only_a_refused_run_is_passed_over() {
+fn only_a_refused_run_is_passed_over_and_never_by_a_rollback() {
     for (code, is_passed) in [(5, true), (4, true), (1, false), (130, false)] {
         let (runs, ids) = Runs::of(&["migrate-raft"]);
         let attempt = runs.start("upgrade");
         assert_eq!(runs.choose(Purpose::RollBack, None), Ok(attempt));
         runs.append(attempt, vec![stopped(code)]);
-        for purpose in [Purpose::RollBack, Purpose::CleanUp, Purpose::Land] {
+        assert_eq!(runs.choose(Purpose::RollBack, None), Ok(attempt));
+        for purpose in [Purpose::CleanUp, Purpose::Land] {
             assert_eq!(
                 runs.choose(purpose, None) == Ok(ids[0]),
                 is_passed,

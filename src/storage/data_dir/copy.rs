@@ -29,9 +29,9 @@ pub struct DataCopy {
     backups: BTreeSet<String>,
     pub(in crate::storage) has_keyring: bool,
     /// True if a Raft store lies beside the data.
-    pub(in crate::storage) has_store: bool,
+    pub(crate) has_store: bool,
     /// True if the data has the migration lock.
-    pub(in crate::storage) is_locked: bool,
+    pub(crate) is_locked: bool,
 }
 
 #[derive(Debug)]

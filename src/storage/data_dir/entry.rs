@@ -63,6 +63,14 @@ pub(crate) fn decode(file: &[u8], into: &mut Vec<u8>) -> Result<(), DataFileProb
     Ok(())
 }
 
+/// True for the file of a migration lock that `bao operator migrate` wrote. That of a run names it.
+pub(crate) fn is_foreign_lock(file: &[u8]) -> bool {
+    let mut value = Vec::new();
+    let lock = decode(file, &mut value).ok();
+    let lock = lock.and_then(|()| serde_json::from_slice::<serde_json::Value>(&value).ok());
+    lock.is_some_and(|it| it.get("start").is_some() && it.get("run").is_none())
+}
+
 fn offset_of(file: &[u8], line: usize, column: usize) -> usize {
     let lines = file.split_inclusive(|byte| *byte == b'\n');
     let before: usize = lines.take(line.saturating_sub(1)).map(<[u8]>::len).sum();

@@ -21,8 +21,8 @@ mod walk;
 pub(crate) use archive::has_checksum;
 #[doc(hidden)]
 pub use copy::DataCopy;
-pub(crate) use entry::decode;
 pub use entry::encode;
+pub(crate) use entry::{decode, is_foreign_lock};
 pub(crate) use from_raft::archive_changes;
 pub(crate) use layout::{STORES, find_stray_directory, find_stray_file, is_raft_directory};
 pub(crate) use pack::{append_file, archive_directory};

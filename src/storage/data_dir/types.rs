@@ -6,6 +6,7 @@ use std::path::Path;
 
 use crate::storage::bounded::{KeySize, TruncatedList};
 use crate::storage::digests::Digest;
+use crate::storage::key::TEMP_SUFFIX;
 
 /// The location of a data directory.
 pub enum DataSource<'a> {
@@ -112,17 +113,23 @@ pub struct DataSummary {
 }
 
 impl DataSummary {
-    /// Names the files that no server wrote; `None` if there are none.
+    /// Names the empty files and those that no server wrote; `None` if there are none.
     pub(crate) fn describe_left_out(&self) -> Option<String> {
-        let skipped = self.skipped.first.iter();
-        let unknown = skipped.filter(|it| it.reason == SkipReason::Unknown);
-        let names: Vec<&str> = unknown.take(10).map(|it| it.key.as_str()).collect();
-        let more = match self.skipped.total - names.len() as u64 {
-            more if names.len() == 10 && more > 0 => format!(", and {more} more"),
-            _ => String::new(),
+        let describe = |reason, what: &str| {
+            let skipped = self.skipped.first.iter();
+            let found = skipped.filter(|it| it.reason == reason && !it.key.ends_with(TEMP_SUFFIX));
+            let names: Vec<&str> = found.take(10).map(|it| it.key.as_str()).collect();
+            let more = match self.skipped.total - names.len() as u64 {
+                more if names.len() == 10 && more > 0 => format!(", and {more} more"),
+                _ => String::new(),
+            };
+            (!names.is_empty()).then(|| format!("left out {what}: {}{more}", names.join(", ")))
         };
-        let listed = names.join(", ");
-        (!names.is_empty())
-            .then(|| format!("left out what the server did not write: {listed}{more}"))
+        let parts = [
+            describe(SkipReason::Empty, "the entries whose files are empty"),
+            describe(SkipReason::Unknown, "what the server did not write"),
+        ];
+        let parts: Vec<String> = parts.into_iter().flatten().collect();
+        (!parts.is_empty()).then(|| parts.join("; "))
     }
 }

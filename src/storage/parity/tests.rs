@@ -80,6 +80,12 @@ fn parity_accepts_a_restored_raft_snapshot() {
 }
 
 #[test]
+fn salt_of_a_new_audit_device_may_appear_but_not_vanish() {
+    assert!(plain(&[], &["audit/ROW/salt"]).passed());
+    assert!(!plain(&["audit/ROW/salt"], &[]).passed());
+}
+
+#[test]
 fn mount_table_without_its_rows_is_missing() {
     assert_eq!(plain(&["core/mounts"], &[]).missing.first, ["core/mounts"]);
     assert_eq!(

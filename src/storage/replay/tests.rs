@@ -65,11 +65,11 @@ fn commit(replay: &mut Replay<'_>, start: u64, (kind, key, seen): (u32, &str, &s
 #[test]
 fn transaction_is_replayed_only_if_what_it_has_read_is_unchanged() {
     let store = small_store();
-    let replay = &mut Replay::new(&store, 1, APPLIED);
+    let replay = &mut Replay::new(&store, Path::new(""), 1, APPLIED);
     let list = r#"{"p":"a/","a":"","l":-1}"#;
     assert!(commit(replay, 90, (VERIFY_READ, "a/b", "1")));
     assert!(!commit(replay, 90, (VERIFY_READ, "a/b", "older")));
-    assert!(commit(replay, 90, (VERIFY_LIST, list, "b\nc/")));
+    assert!(commit(replay, 90, (VERIFY_LIST, list, "a/b\na/c/d")));
     let operations = vec![operation(DELETE, "a/b", b""), operation(PUT, "a/e", b"3")];
     apply(
         replay,
@@ -87,7 +87,7 @@ fn transaction_is_replayed_only_if_what_it_has_read_is_unchanged() {
 #[test]
 fn command_in_parts_is_joined_from_the_store_and_the_log() {
     let store = small_store();
-    let replay = &mut Replay::new(&store, 1, APPLIED);
+    let replay = &mut Replay::new(&store, Path::new(""), 1, APPLIED);
     let operations = vec![operation(PUT, "k", b"vv")];
     let whole = LogCommand { operations }.encode_to_vec();
     for (number, part) in [(1, &whole[5..8]), (2, &whole[8..])] {

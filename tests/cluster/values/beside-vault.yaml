@@ -1,4 +1,4 @@
-# Without audit stanzas: OpenBao refuses one for a device that the Vault has.
+# Without audit stanzas, like a source that has no device.
 server:
   standalone:
     config: |

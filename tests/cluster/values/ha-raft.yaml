@@ -10,6 +10,7 @@ server:
       setNodeId: true
       config: |
         ui = true
+        disable_standby_reads = true
         listener "tcp" {
           tls_disable = 1
           address = "[::]:8200"

@@ -48,6 +48,8 @@ impl ProcessEnd {
 #[derive(Clone)]
 pub enum Consent {
     Always,
+    /// All, by flags in a pipeline: a failure in the outage rolls back.
+    InPipeline,
     /// All, and the run may wait for an answer.
     AtTerminal,
     /// All up to the outage, and none after it: the operator has left the terminal.
@@ -687,5 +689,9 @@ impl Operator for ScriptedOperator {
 
     fn can_wait(&self) -> bool {
         matches!(self.consent, Consent::AtTerminal | Consent::UntilOutage)
+    }
+
+    fn wants_rollback_on_failure(&self) -> bool {
+        matches!(self.consent, Consent::InPipeline)
     }
 }

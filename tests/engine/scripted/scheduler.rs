@@ -82,6 +82,11 @@ impl Scheduler for ScriptedPlatform {
             .map(|()| true)
     }
 
+    async fn mark_verified(&self, _: &Schedule, _: &str, _: &Armed) -> Result<()> {
+        self.change_schedule("mark the snapshot", |it| assert!(it.has_saved))
+            .await
+    }
+
     async fn find_newest(&self, _: &Schedule, scratch: &Path, _: &Armed) -> Result<PathBuf> {
         let saved = self
             .read(|world| {

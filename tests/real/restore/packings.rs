@@ -29,9 +29,8 @@ fn full_packed_snapshot_pipe_and_copy_of_a_volume_are_read_and_restored() {
     get("db.gz")
         .expect_code(0)
         .expect_words(&["its log is missing"]);
-    get("whole.tgz")
-        .expect_code(2)
-        .expect_words(&["name the file vault.db"]);
+    assert_eq!(get("whole.tgz").expect_code(0).out, "stored");
+    get("whole.tgz --old-files").expect_code(2);
     shell(
         &target,
         "baoctl snapshot convert raft.tgz --out c; baoctl snapshot diff c volume/vault.db",

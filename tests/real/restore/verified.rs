@@ -85,6 +85,10 @@ fn full_damaged_entry_is_found_through_a_transit_seal() {
         .expect_code(0)
         .expect_words(&["entries decrypted", "ends after the test"]);
     assert!(!data(&beside).exists());
+    for (file, bytes) in crate::target::files(&beside.work()) {
+        let has_token = String::from_utf8_lossy(&bytes).contains(&seal.credential);
+        assert!(!has_token, "{}", file.display());
+    }
 }
 
 #[test]
@@ -124,7 +128,9 @@ fn full_backup_with_auto_unseal_is_verified_only_if_a_scratch_server_has_opened_
     drop(lock);
     fs::write(seal.server.path("seal.key"), [7; 32]).unwrap();
     let output = back_up(&target, &[]);
-    expect_saved(output.expect_words(&["does not open a copy"]), false);
+    output
+        .expect_code(1)
+        .expect_words(&["does not open a copy", "no older snapshot was removed"]);
     seal.assert_hidden(&target, &output.out);
     assert!(fs::exists(good).unwrap() && !target.work().join("nodes/scratch").exists());
 }

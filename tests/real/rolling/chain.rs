@@ -92,7 +92,8 @@ fn chain_is_rolled_back_run_by_run_to_file_storage() {
             .expect_words(&["there is nothing to do"]);
     }
     install(&target, "2.6.2");
-    run(&target, &["rollback", "--lose-writes"]).expect_code(0);
+    run(&target, &["rollback", "--lose-writes"]).expect_code(5);
+    run(&target, &["rollback", "upgrade", "--lose-writes"]).expect_code(0);
     run(&target, &["rollback", "--lose-writes"]).expect_code(5);
     run(&target, &["cleanup", "upgrade", "--grace=0s"])
         .expect_code(0)
@@ -224,22 +225,25 @@ fn full_copies_of_a_lost_cluster_outlast_its_restore_and_each_cleanup() {
     fs::remove_dir_all(&data).unwrap();
     fs::create_dir(&data).unwrap();
     restart(&target, "openbao-0").unwrap();
+    // The upgrade has saved a later snapshot too.
+    let flags = ["--voters=1", "--lose-writes", &keys];
     let restore = |name: &str, more: &[&str]| {
         run(
             &target,
-            &[&["restore", &file(name), "--voters=1", &keys], more].concat(),
+            &[&["restore", &file(name)], &flags[..], more].concat(),
         )
         .expect_code(0);
     };
 
+    fs::copy(file("backup.snap"), file("own.snap")).unwrap();
     restore("backup.snap", &["--until=switch"]);
     run(&target, &["rollback"]).expect_code(0);
     run(&target, &["cleanup", "--all", "--grace=0s"])
-        .expect_code(0)
-        .expect_words(&["not shown to open"]);
-    let kept = list_copies(&target).remove(0);
-    assert!(kept.starts_with("kept-"), "{kept}");
-    restore(&kept, &[]);
+        .expect_code(5)
+        .expect_words(&["no cluster serves"]);
+    let copies = crate::target::files(&target.work().join("run/runs"));
+    assert!(copies.keys().any(|it| it.ends_with("backup.snap")));
+    restore("own.snap", &[]);
     clean_up(&target);
     assert_ne!(fs::read(file("latest.snap")).unwrap(), latest);
     assert!(

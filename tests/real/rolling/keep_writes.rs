@@ -125,7 +125,12 @@ fn full_kept_writes_of_another_leader_survive_a_kill_in_each_step() {
             if next().and(next()).is_some() {
                 process.signal(SIGKILL);
             }
-            assert!([0, -SIGKILL].contains(&process.end()) && round < 30);
+            let code = process.end();
+            assert!(
+                [0, -SIGKILL].contains(&code) && round < 30,
+                "{code} in round {round}: {}",
+                target.run(&["status"]).out
+            );
             if baoctl::journal::read(&target.journal())
                 .unwrap()
                 .ended_at()
@@ -283,12 +288,28 @@ fn full_writes_are_kept_after_more_voters_new_keys_and_a_new_seal() {
     let node = target.node(&target.leader());
     wait(node.save_snapshot(&target.token().into(), &now, &baoctl::model::SilentMeter)).unwrap();
     let [before, now] = [&before, &now].map(|it| it.to_str().unwrap());
-    baoctl(&["snapshot", "diff", before, now, "--keys-file", &new])
-        .expect_code(1)
-        .expect_words(&["+ near/a/b"]);
-    baoctl(&["snapshot", "diff", now, before, "--keys-file", &old])
-        .expect_code(2)
-        .expect_words(&["newer file last"]);
+    baoctl(&[
+        "snapshot",
+        "diff",
+        before,
+        now,
+        "--old-files",
+        "--keys-file",
+        &new,
+    ])
+    .expect_code(1)
+    .expect_words(&["+ near/a/b"]);
+    baoctl(&[
+        "snapshot",
+        "diff",
+        now,
+        before,
+        "--old-files",
+        "--keys-file",
+        &old,
+    ])
+    .expect_code(2)
+    .expect_words(&["newer file last"]);
     let keep = |flags: &[&str]| run(&target, &[&KEEP, flags].concat());
     keep(&["--keys-file", &old])
         .expect_code(5)

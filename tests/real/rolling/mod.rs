@@ -2,9 +2,12 @@
 
 mod accidents;
 mod chain;
+mod evidence;
 mod inside_runs;
 mod keep_writes;
 mod keys;
+mod last_copies;
+mod meant;
 mod mounts;
 mod newer_backups;
 mod overwrite;
@@ -40,10 +43,19 @@ fn clean_up(target: &TestTarget) {
 
 /// Creates a cluster with one unseal share. [`install`] changes its program.
 fn cluster(voters: &str) -> TestTarget {
+    cluster_with(voters, &[])
+}
+
+/// Creates three voters whose standbys answer reads, and so give snapshots of their own stores.
+fn cluster_with_standby_reads() -> TestTarget {
+    cluster_with("3", &["--standby-reads"])
+}
+
+fn cluster_with(voters: &str, flags: &[&str]) -> TestTarget {
     let source = ["--voters", voters, "--shares=1", "--threshold=1"];
     let target = wrapped_source(&work::bao(), "", &source);
     let route = ["--runbook=migrate-raft-direct", "--voters", voters];
-    let output = target.run(&[&MIGRATE[..], &route].concat());
+    let output = target.run(&[&MIGRATE[..], &route, flags].concat());
     output.expect_code(0).expect_words(&[
         "baoctl migrate-seal",
         "baoctl rotate-keys",

@@ -175,7 +175,7 @@ fn single_voter_names_the_namespaces_that_it_seals_and_the_mount_that_its_upgrad
 
 #[test]
 fn full_three_voters_stop_before_the_point_of_no_return_for_a_mount_and_wait_for_a_quota() {
-    let target = cluster("3");
+    let target = cluster_with_standby_reads();
     add_plugin_directory(&target);
     let share = add_sealed_namespace(&target);
     call(&target, "PUT", "sys/namespaces/own/unseal", &share);

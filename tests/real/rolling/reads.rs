@@ -1,4 +1,4 @@
-//! `--consistent-reads`, and the later commands on such a cluster.
+//! Consistent reads, which are the default, and the later commands on such a cluster.
 
 use std::fs;
 
@@ -27,10 +27,32 @@ fn assert_consistent(target: &TestTarget) {
     assert!(!checked.out.contains("not checked"), "{}", checked.out);
 }
 
+/// One client adds 1 to a counter, and each of its requests reaches the next member.
+#[test]
+fn counter_has_each_acknowledged_addition_after_a_migration_without_flags() {
+    let target = cluster("3");
+    let (token, all) = (target.token(), members(&target));
+    call(&target, "POST", "legacy/counter", &json!({"v": 0}));
+    let read = |member: &str| {
+        let answer = target.ask("GET", member, "legacy/counter", &token, &Value::Null);
+        answer.1["data"]["v"].as_u64().unwrap()
+    };
+    for at in (0..120).step_by(2) {
+        let (next, member) = (json!({"v": read(&all[at % 3]) + 1}), &all[(at + 1) % 3]);
+        assert_eq!(
+            target.send("POST", member, "legacy/counter", &token, &next),
+            204
+        );
+    }
+    assert_eq!(read(&target.leader()), 60);
+    assert_consistent(&target);
+    run(&target, &["repair", "--standby-reads"]).expect_code(2);
+}
+
 #[test]
 fn full_consistent_reads_survive_a_resume_a_repair_new_keys_a_seal_and_an_upgrade() {
     let target = wrapped_source(&work::bao(), "", &["--shares=1", "--threshold=1"]);
-    run(&target, &["migrate-raft", FLAG, "--until=test-keys"]).expect_code(0);
+    run(&target, &["migrate-raft", "--until=test-keys"]).expect_code(0);
     with_writer(&target, || {
         assert_compared(&run(&target, &["resume", "--json"]).expect_code(0).summary());
     });
@@ -87,10 +109,11 @@ fn full_scale_gives_consistent_reads_to_the_first_member_too_and_a_rollback_keep
             "migrate-raft",
             "--runbook=migrate-raft-direct",
             "--voters=1",
+            "--standby-reads",
         ],
     )
     .expect_code(0);
-    run(&target, &["scale", FLAG])
+    run(&target, &["scale"])
         .expect_code(0)
         .expect_words(&["one election"]);
     soon("another leader", || target.leader() != "openbao-0");

@@ -137,7 +137,7 @@ fn seal_that_is_down_or_this_cluster_or_without_its_plugin_is_refused_and_no_mem
 
 #[test]
 fn full_run_that_is_killed_among_standbys_that_look_broken_is_rolled_back_or_resumed() {
-    let (target, seal) = (cluster("3"), Seal::of_file());
+    let (target, seal) = (cluster_with_standby_reads(), Seal::of_file());
     let file = seal.file();
     let command = [&["migrate-seal", "--seal", &file][..], &YES].concat();
     for (next, kind) in [("rollback", "shamir"), ("resume", "static")] {

@@ -68,7 +68,7 @@ fn assert_root_rotation_keeps_shares(target: &TestTarget, today: &Keys, retired:
 
 #[test]
 fn shares_that_return_after_new_recovery_keys_open_each_snapshot_and_survive_a_new_root_key() {
-    let (target, seal) = (cluster("3"), Seal::of_file());
+    let (target, seal) = (cluster_with_standby_reads(), Seal::of_file());
     let (token, new) = (target.token(), path(&target, "new.json"));
     let retired = target.keys(SecretName::Unseal).unwrap();
     run(&target, &["migrate-seal", "--seal", &seal.file()])
@@ -115,7 +115,7 @@ fn rollback_of_a_seal_after_new_recovery_keys_needs_those_and_ends_with_them_alo
 
 #[test]
 fn standbys_seal_their_snapshots_with_new_shares_and_the_only_old_one_is_kept() {
-    let target = cluster("3");
+    let target = cluster_with_standby_reads();
     let (token, new) = (target.token(), path(&target, "new.json"));
     let before = save_snapshot(&target, &target.leader(), &token);
     let nightly = path(&target, "nightly.snap");
@@ -327,7 +327,7 @@ fn share_stays_in_the_secret_if_the_keys_came_from_there() {
 
 #[test]
 fn member_that_stops_with_half_of_a_rotation_joins_again_and_the_secret_gets_the_new_shares() {
-    let target = cluster("3");
+    let target = cluster_with_standby_reads();
     let (token, out, member) = (target.token(), path(&target, "new.json"), follower(&target));
     let command = ["rotate-keys", "--shares=3", "--threshold=2", "--out", &out];
     let mut running = target.start(&[&command[..], &YES].concat());
@@ -485,7 +485,7 @@ fn cluster_with_a_retired_key_is_recognised_restored_without_it_and_cured_by_a_r
 
 #[test]
 fn snapshot_of_a_standby_after_a_rotation_by_hand_is_restored_unless_an_entry_is_altered() {
-    let target = cluster("3");
+    let target = cluster_with_standby_reads();
     let new = rotate_by_hand(&target, "root", &target.keys(SecretName::Unseal).unwrap());
     let (member, leader) = (follower(&target), target.leader());
     let index = |it: &str| wait(target.node(it).leader()).unwrap().raft_applied_index;

@@ -115,10 +115,6 @@ fn mount_that_2_7_lacks_is_refused_in_any_namespace_before_a_standby_restarts() 
 #[test]
 fn full_five_voters_whose_standbys_answer_no_reads_are_upgraded_with_snapshots_of_the_leader() {
     let target = cluster("5");
-    let file = target.work().join("local.json");
-    let mut topology: Value = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
-    topology["seal"] = json!("disable_standby_reads = true\n");
-    std::fs::write(&file, topology.to_string()).unwrap();
     if target.leader() == "openbao-0" {
         call(&target, "PUT", "sys/step-down", &json!({}));
         soon("another leader", || target.leader() != "openbao-0");

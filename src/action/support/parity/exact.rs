@@ -10,7 +10,7 @@ use super::mount_paths;
 use crate::action::prelude::*;
 use crate::action::support::run_files::{SealedCopyFiles, open_run_file};
 use crate::files::remove_file;
-use crate::storage::barrier::offline::{EntryEdits, is_of_mount_table};
+use crate::storage::barrier::offline::EntryEdits;
 use crate::storage::changes::Changes;
 use crate::storage::key::TEMP_SUFFIX;
 use crate::storage::raft_store::{list_store, read_store};
@@ -54,54 +54,6 @@ pub(in crate::action) async fn check_written_store(
     .await
 }
 
-/// Returns why the store of the stopped first member may have writes of clients, if it may.
-///
-/// While no process of the run watched, something may have started and unsealed a server on it. Only
-/// that adds or alters entries.
-pub async fn find_served_store(ctx: &Context) -> Result<Option<String>> {
-    let (first, files) = (ctx.first()?, SealedCopyFiles::of(ctx));
-    if ctx.platform.instance(&first).await?.is_some()
-        || !ctx.platform.volume(&first).await?.raft_files
-    {
-        return Ok(None);
-    }
-    let (scratch, meter) = (ctx.file(CLUSTER_SNAPSHOT), ctx.meter.as_ref());
-    let entries = match ctx.platform.list_raft_store(&first, &scratch, meter).await {
-        Err(error) if error.is_transient() => return Err(error.into()),
-        // An interrupted move may have left `raft/` alone.
-        entries => entries.unwrap_or_default(),
-    };
-    let is_compared = choose_compared(ctx)?;
-    let is_split = ctx.fact::<Source>()?.namespaces > 0;
-    let count = blocking(move || -> Result<usize> {
-        let (mut source, mut count) = (open_list(&files.values)?, 0);
-        merge_digests(&mut source, &mut entries.digests(), &mut |key, old, new| {
-            let is_row = is_split && is_of_mount_table(key);
-            count += usize::from(new.is_some() && new != old && is_compared(key) && !is_row);
-        })?;
-        Ok(count)
-    })
-    .await?;
-    Ok((count > 0).then(|| {
-        format!(
-            "{first} was unsealed on its new store, and clients may have written: {count} entries \
-             are new or changed"
-        )
-    }))
-}
-
-/// Refuses to replace a store of an earlier attempt that may have served clients.
-pub async fn check_store_has_not_served(ctx: &Context) -> Result<()> {
-    if ctx.earlier_intents() > 0
-        && let Some(why) = find_served_store(ctx).await?
-    {
-        bail!(
-            "{why}. The store stays as it is. Start and unseal the server, then `baoctl rollback --export FILE` saves those writes"
-        );
-    }
-    Ok(())
-}
-
 /// Refuses the snapshot to restore unless it has exactly the source's entries.
 ///
 /// A server checks the sums in a snapshot before it replaces its store with the entries.
@@ -112,7 +64,7 @@ pub async fn check_converted_snapshot(ctx: &Context) -> Result<ExactCopy> {
 }
 
 /// Returns the test for the keys that a copy must have as the source has them.
-fn choose_compared(ctx: &Context) -> Result<impl Fn(&str) -> bool + use<>> {
+pub(in crate::action) fn choose_compared(ctx: &Context) -> Result<impl Fn(&str) -> bool + use<>> {
     let filter = ctx.fact::<Source>()?.entry_filter();
     let has_keyring = ctx.fact::<SealedCopy>()?.grafted;
     Ok(move |key: &str| filter.keeps(key) && !(has_keyring && key == RAFT_TLS))

@@ -164,6 +164,23 @@ async fn closed_port_is_unreachable_with_a_known_outcome() {
 }
 
 #[tokio::test]
+async fn failed_handshake_says_nothing_of_the_server() {
+    // The alert of a listener that wants a client certificate, and the answer of one without TLS.
+    let alert = b"\x15\x03\x03\x00\x02\x02\x2a".as_slice();
+    for (answer, cure) in [(alert, "BAO_CLIENT_CERT"), (b"HTTP/1.1 400 Bad", "no TLS")] {
+        let (address, _) = bare(move |mut stream| async move {
+            stream.write_all(answer).await?;
+            stall(stream).await
+        })
+        .await;
+        let node = node(&address.replace("http:", "https:"), patient());
+        let error = node.seal_status().await.unwrap_err();
+        assert!(!error.is_failure_of_server(), "{error:?}");
+        assert!(error.describe_cure().contains(cure), "{error:?}");
+    }
+}
+
+#[tokio::test]
 async fn connection_reset_has_an_unknown_outcome_and_is_not_retried() {
     let (address, came) = bare(|mut stream| async move {
         head(&mut stream).await?;

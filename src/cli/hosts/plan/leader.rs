@@ -87,13 +87,10 @@ impl Planner<'_> {
             .get("out")
             .filter(|_| !arguments.contains_key("encrypt-to"))
         {
-            let (name, read) = (
-                quote(self.name(at)),
-                quote(&format!("sudo cat {}", quote(out))),
-            );
+            let (name, out) = (quote(self.name(at)), quote(out));
             self.notes.push(format!(
                 "the new shares are only on {name}. Copy them, hand them out, and then remove that file:\n  \
-                 (umask 077; set -C; ssh {name} {read} >new-keys.json)"
+                 baoctl transfer fetch {name} {out} new-keys.json"
             ));
         }
         Ok(())

@@ -1,13 +1,10 @@
 //! The migration, its checks and its rollback: the first machine has the data, the others join it.
 
-use super::{
-    CallKind, DRY_RUN, Decision, Flow, HostsRequest, MachineState, Next, Planner, Run, Verb,
-    require_success,
-};
+use super::{CallKind, DRY_RUN, Decision, Flow, Next, Planner, Run, Verb, require_success};
 use crate::cli::hosts::flags::OF_FIRST;
 use crate::context::{Cure, Problem};
 use crate::operation::RunKind;
-use crate::platform::standbys::CONSISTENT_READS;
+use crate::platform::standbys::{CONSISTENT_READS, DROPPED, ONE_FILE, STANDBY_READS};
 use crate::session::{CommandError, Exit};
 
 /// The flags that say what becomes of the writes of clients.
@@ -19,25 +16,6 @@ const JOIN: &str = RunKind::Join.command();
 /// Lists the flags of a migration that are not for this machine.
 pub(super) const fn list_withheld(at: usize) -> &'static [&'static str] {
     if at == FIRST { &[] } else { &OF_FIRST }
-}
-
-/// True if `--consistent-reads` is still open. It is offered once for all machines.
-pub(in crate::cli::hosts) fn may_offer_reads(
-    request: &HostsRequest<'_>,
-    states: &[MachineState],
-) -> bool {
-    let [MachineState::Answers(first), _, ..] = states else {
-        return false;
-    };
-    request.verb == Verb::Migrate
-        && states
-            .iter()
-            .all(|it| matches!(it, MachineState::Answers(_)))
-        && first.next() == Next::Start
-        && first.consistent_reads != Some(true)
-        && !request
-            .flags
-            .has(&[CONSISTENT_READS, "yes", "json", "dry-run"])
 }
 
 impl Planner<'_> {
@@ -70,7 +48,10 @@ impl Planner<'_> {
         }
         if exit != Exit::Done && self.status(FIRST)?.next() != Next::Start {
             let repair = self.format(&situation.format_remedy());
-            notes.push(format!("next, if a member does not serve: `{repair}`"));
+            // A repair would refuse a member that cannot be asked.
+            if !situation.faults.iter().any(|it| it.problem.is_unknown()) {
+                notes.push(format!("next, if a member does not serve: `{repair}`"));
+            }
             return Err(Decision::End(exit, notes));
         }
         require_success(exit)?;
@@ -79,12 +60,46 @@ impl Planner<'_> {
 
     /// Makes the dry run of each machine that has not started to join.
     fn try_joins(&mut self) -> Flow {
+        let others = &self.list_all()?[1..];
+        let has_new = others.iter().any(|it| it.1.next_to_join() == Next::Start);
+        // A join that has started keeps its choice, and the remaining ones follow it.
+        if has_new && others.iter().all(|it| it.1.run_with_changes().is_none()) {
+            self.check_reads()?;
+        }
         for at in self.list_others() {
             if self.status(at)?.next_to_join() == Next::Start {
                 let mut join = self.plan_join()?;
                 join.extend((!self.request.is_dry_run()).then(|| DRY_RUN.to_owned()));
                 self.run(at, &join, &OF_FIRST)?;
             }
+        }
+        Ok(())
+    }
+
+    /// Refuses machines that would answer reads with old values, unless the operator allows that.
+    pub(super) fn check_reads(&self) -> Flow {
+        if self.list_others().is_empty() || self.request.flags.has(&[STANDBY_READS]) {
+            return Ok(());
+        }
+        for (at, status) in self.list_all()? {
+            let why = if status.ignores_consistent_reads {
+                format!("{DROPPED}: {ONE_FILE}")
+            } else if status.lacks_consistent_reads() {
+                "is on Raft already: set `disable_standby_reads = true` there, and restart it"
+                    .to_owned()
+            } else {
+                continue;
+            };
+            let why = format!(
+                "clients would not read their own writes. The server of {} {why}",
+                self.name(at)
+            );
+            let again = self.request.to_caller().repeat();
+            let next = [
+                "baoctl docs consistent-reads".to_owned(),
+                format!("{again} --{STANDBY_READS}    # accepts old values"),
+            ];
+            return Err(CommandError::new(Exit::Preflight, why).hints(next).into());
         }
         Ok(())
     }
@@ -99,9 +114,11 @@ impl Planner<'_> {
                 .into_iter()
                 .find(|(_, it)| it.leads() && it.cluster_id() == first.cluster_id());
             member = leader.map_or(FIRST, |it| it.0);
-            if !self.request.flags.has(&[CONSISTENT_READS]) {
-                words.push(format!("--{CONSISTENT_READS}"));
-            }
+        }
+        let answers_reads = first.lacks_consistent_reads() || first.ignores_consistent_reads;
+        if answers_reads && !self.request.flags.has(&[CONSISTENT_READS, STANDBY_READS]) {
+            // The run of the first machine has made that choice.
+            words.push(format!("--{STANDBY_READS}"));
         }
         Ok([words, self.list_address(member)?].concat())
     }
@@ -126,13 +143,8 @@ impl Planner<'_> {
     /// Refuses flags that come too late for a first server on Raft.
     fn check_flags_of_joins(&self) -> Flow {
         let name = self.name(FIRST);
-        if self.request.flags.has(&[CONSISTENT_READS])
-            && self.status(FIRST)?.consistent_reads != Some(true)
-        {
-            let why = format!(
-                "{name} is on Raft already: set `disable_standby_reads` there first, and restart its server"
-            );
-            return Ok(Exit::Preflight.refuse(why, "baoctl docs consistent-reads")?);
+        if self.request.flags.has(&[CONSISTENT_READS]) {
+            self.check_reads()?;
         }
         if self
             .list_all()?
@@ -163,7 +175,7 @@ impl Planner<'_> {
         }
         if before == Next::Nothing {
             self.check_flags_of_joins()?;
-            // If it is given, the first server has it.
+            // It asks nothing of a first server on Raft.
             self.sent.push(format!("--{CONSISTENT_READS}"));
         }
         // What keeps a machine from joining must be known before any change, but delays no outage.

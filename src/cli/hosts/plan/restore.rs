@@ -44,6 +44,7 @@ impl Planner<'_> {
     /// Refuses machines that could not join, and restores the first one.
     fn start_restore(&mut self) -> Flow {
         let start = self.plan_start(false)?;
+        self.check_reads()?;
         self.run(FIRST, &start, &[])
     }
 
@@ -103,7 +104,7 @@ impl Planner<'_> {
             .concat(),
             None => self.plan_join()?,
         };
-        self.run(at, &start, &OF_FIRST)
+        self.run(at, &start, &[&OF_FIRST[..], &["lose-writes"]].concat())
     }
 
     /// Rolls the first machine back. It refuses once it has served, and no other has joined before.

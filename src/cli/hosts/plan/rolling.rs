@@ -1,6 +1,6 @@
 //! `upgrade` and `migrate-seal` on several machines: in rounds, and in each the leader last.
 
-use super::{Flow, Next, Planner, Status, Verb};
+use super::{Flow, Next, Planner, Run, Status, Verb};
 use crate::model::{Syntax, UNTIL_ACTION};
 
 /// The kind of action that ends each round. No member restarts before every trial has passed.
@@ -14,33 +14,22 @@ fn has_run(status: &Status, command: &str) -> bool {
         .is_some_and(|it| it.command == command)
 }
 
-/// True if the finished runs belong to the unfinished ones, and not to an earlier command.
-fn is_one_operation(all: &[(usize, Status)], command: &str) -> bool {
-    let runs = all.iter().filter_map(|it| it.1.run_in_force());
-    let (finished, open): (Vec<_>, Vec<_>) = runs
-        .filter(|it| it.command == command)
-        .partition(|it| it.finished);
-    // The leader of an upgrade may change nothing before the last round.
-    let is_reached = |to| finished.iter().all(|it| it.arguments.get("to") == Some(to));
-    open.iter()
-        .any(|it| it.has_changes || it.arguments.get("to").is_some_and(is_reached))
-}
-
 impl Planner<'_> {
-    /// Rolls back the run of this command on each machine that has one.
+    /// Rolls back the newest operation of this command, on each machine that has a run of it.
     pub(super) fn roll_back_each(&mut self, command: &str) -> Flow {
         let mut all = self.order()?;
-        all.retain(|it| has_run(&it.1, command));
-        let is_open = |it: &(usize, Status)| it.1.next() != Next::Nothing;
-        if all.iter().any(is_open) && !is_one_operation(&all, command) {
-            all.retain(is_open);
-        }
+        let runs = all.iter().filter_map(|it| it.1.run.clone());
+        let newest = runs
+            .filter(|it| it.command == command)
+            .max_by_key(Run::rank);
+        let is_part = |run: &Run| newest.as_ref().is_some_and(|it| run.is_part_of(it));
+        all.retain(|it| it.1.run_in_force().is_some_and(is_part));
         if all.is_empty() {
             self.notes
                 .push(format!("`baoctl {command}` is rolled back already"));
         }
         for (at, status) in all {
-            // Without its id, a machine whose checks refused the run would undo the one before.
+            // A machine whose checks refused the run ends it only by its id.
             let id = status
                 .run
                 .filter(|_| self.request.run.is_none())
@@ -51,13 +40,28 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// Refuses to resume before each machine has its run.
-    fn check_all_have_started(&self, command: &str, is_under_way: bool) -> Flow {
+    /// Lists the machines that have finished their part of an operation which others have not.
+    fn list_ahead(&self, command: &str) -> Flow<Vec<usize>> {
         let all = self.list_all()?;
-        let is_early = !is_under_way && all.iter().any(|it| it.1.next() != Next::Nothing);
-        let lacks_run =
-            |it: &Status| !has_run(it, command) || is_early && it.next() == Next::Nothing;
-        let Some((at, _)) = all.iter().find(|it| lacks_run(&it.1)) else {
+        let runs = all
+            .iter()
+            .filter_map(|(at, it)| Some((*at, it.run_in_force()?)));
+        let (finished, open): (Vec<_>, Vec<_>) = runs
+            .filter(|it| it.1.command == command)
+            .partition(|it| it.1.finished);
+        let is_ahead = |run: &Run| open.iter().any(|it| run.is_part_of(it.1));
+        let ahead = finished.into_iter().filter(|it| is_ahead(it.1));
+        Ok(ahead.map(|it| it.0).collect())
+    }
+
+    /// Refuses to resume before each machine has its run.
+    fn check_all_have_started(&self, command: &str, ahead: &[usize]) -> Flow {
+        let all = self.list_all()?;
+        let is_open = all.iter().any(|it| it.1.next() != Next::Nothing);
+        let lacks_run = |(at, it): &&(usize, Status)| {
+            !has_run(it, command) || is_open && it.next() == Next::Nothing && !ahead.contains(at)
+        };
+        let Some((at, _)) = all.iter().find(lacks_run) else {
             return Ok(());
         };
         let why = format!(
@@ -81,15 +85,15 @@ impl Planner<'_> {
                 .try_for_each(|it| self.run(it.0, &start, &[]));
         }
         let resumes = self.request.verb == Verb::Resume;
-        let is_under_way = is_one_operation(&self.list_all()?, command);
+        let ahead = self.list_ahead(command)?;
         for (at, status) in self.order()? {
             self.check_is_free(at, command)?;
-            if status.run_with_changes().is_some() {
+            if status.run_with_changes().is_some() || ahead.contains(&at) {
                 self.check_run_takes_flags(at, "resume", &[])?;
             }
         }
         if resumes {
-            self.check_all_have_started(command, is_under_way)?;
+            self.check_all_have_started(command, &ahead)?;
         }
         for at in self.present.clone() {
             self.await_run(at, &[])?;
@@ -98,7 +102,7 @@ impl Planner<'_> {
             let continues = round > 0 || resumes;
             for (at, status) in self.order()? {
                 let mut words = match (has_run(&status, command), status.next()) {
-                    (true, Next::Nothing) if is_under_way || continues => continue,
+                    (true, Next::Nothing) if ahead.contains(&at) || continues => continue,
                     (true, _) if continues || status.run_with_changes().is_some() => {
                         vec!["resume".to_owned()]
                     }

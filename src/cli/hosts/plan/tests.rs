@@ -19,15 +19,26 @@ thread_local! {
     static ROOT: RefCell<Command> = RefCell::new(Cli::command());
 }
 
-/// Returns a machine that is `off`, is `new`, or has a run such as `upgrade:stopped`. The second one leads.
+/// Returns a machine that is `off`, is `new`, or has a run such as `upgrade:stopped@OPERATION`. The second one leads.
 fn machine(at: usize, state: &str) -> MachineState {
     let name = NAMES[at];
     if state == "off" {
         return MachineState::Off(CommandError::new(Exit::Failed, format!("{name} is off")));
     }
+    let (state, operation) = state
+        .split_once('@')
+        .map_or((state, None), |it| (it.0, Some(it.1)));
     let run = state.split_once(':').map(|(command, phase)| {
+        // The ids order the runs.
+        let id = match (command, phase) {
+            (_, "earlier") => "-1",
+            ("rotate-keys", _) => "1",
+            _ => "0",
+        };
         json!({
-            "run": format!("{}", u8::from(command == "rotate-keys")),
+            "run": operation.unwrap_or(id),
+            "operation": operation,
+            "ended_at": (["done", "earlier", "undone"].contains(&phase)).then_some("2020-01-01T00:00:00Z"),
             "runbook": "of-the-operator",
             "command": command,
             "arguments": {"to": if phase == "earlier" { "2.6.2" } else { "2.7.2" }, "seal": "FILE", "shares": "3", "threshold": "3"},
@@ -147,6 +158,7 @@ fn give(name: &str, arg: &Arg) -> Option<(String, ArgMatches)> {
         "to" => "--to=2.7.3".to_owned(),
         "image" => "--image=a:b".to_owned(),
         "driver" => "--driver=helm".to_owned(),
+        "lose-writes-of" => "--lose-writes-of=file".to_owned(),
         "max-outage" | "grace" => format!("--{long}=5s"),
         _ => format!("--{long}=5"),
     };
@@ -422,5 +434,52 @@ fn only_a_run_that_clients_wait_for_is_offered_without_a_machine() {
             matches!(&end, Decision::Refuse(it) if it.next.len() == offers),
             "{end:?}"
         );
+    }
+}
+
+#[test]
+fn rollback_undoes_the_runs_of_one_operation_and_none_before_a_refused_command() {
+    for (states, calls) in [
+        (
+            "repair:done@1 repair:done@2 repair:done@2",
+            "c rollback 2; b rollback 2",
+        ),
+        ("repair:done@1 repair:stopped@2 repair:done", "b rollback 2"),
+        (
+            "upgrade:tried@2 upgrade:done@1 upgrade:done@1",
+            "a rollback 2",
+        ),
+        ("upgrade:undone@2 upgrade:done@1 upgrade:done@1", ""),
+        (
+            "upgrade:undone@2 upgrade:done@2 upgrade:done@1",
+            "b rollback 2",
+        ),
+        ("restore:tried@2 upgrade:done@1 upgrade:done@1", ""),
+    ] {
+        assert_eq!(run("rollback", states).0, calls, "{states}");
+    }
+    let other = run(
+        "upgrade --to=2.7.3",
+        "upgrade:done@1 upgrade:tried@1 upgrade:done@1",
+    );
+    assert!(matches!(other, (calls, Decision::Refuse(_)) if calls.is_empty()));
+
+    for (line, year, is_refused) in [
+        ("rollback", 2021, true),
+        ("rollback", 2019, false),
+        ("rollback upgrade", 2021, false),
+    ] {
+        let matches = parse(line).unwrap();
+        ROOT.with_borrow(|root| {
+            let mut request = HostsRequest::read(&matches, root).unwrap();
+            request.refused = Some(RefusedCommand {
+                command: "migrate-seal".to_owned(),
+                started_at: format!("{year}-01-01T00:00:00Z").parse().unwrap(),
+            });
+            let states = (0..3).map(|at| machine(at, "upgrade:done@1")).collect();
+            let exit = Exit::Done;
+            let next = plan_next(&request, &[Observed { exit, states }]);
+            assert_eq!(matches!(next, Decision::Refuse(_)), is_refused, "{next:?}");
+        });
     }
 }

@@ -82,6 +82,11 @@ impl KubernetesPlatform {
 
     /// Names the Jobs and CronJobs of the namespace that initialise an empty server.
     pub(crate) async fn list_initializers(&self) -> Result<Vec<String>> {
+        self.list_jobs_that(&[Use::Initialises]).await
+    }
+
+    /// Lists the Jobs and CronJobs of the namespace that use a server in one of these ways.
+    pub(crate) async fn list_jobs_that(&self, uses: &[Use]) -> Result<Vec<String>> {
         let (jobs, schedules) = (
             self.cluster.list::<Job>().await?,
             self.cluster.list::<CronJob>().await?,
@@ -102,10 +107,7 @@ impl KubernetesPlatform {
                 maps.extend(self.cluster.find(map).await?);
             }
             let text = template.spec.as_ref().map(|pod| text_of(pod, maps));
-            found.extend(
-                text.filter(|it| Use::of(it) == Use::Initialises)
-                    .map(|_| name),
-            );
+            found.extend(text.filter(|it| uses.contains(&Use::of(it))).map(|_| name));
         }
         Ok(found)
     }

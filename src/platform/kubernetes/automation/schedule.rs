@@ -30,6 +30,7 @@ use crate::platform::kubernetes::inspect::template::bytes;
 use crate::platform::kubernetes::network::job_policy::BACKUP_LABEL as LABEL;
 use crate::platform::kubernetes::pods::status::check_start;
 use crate::platform::kubernetes::volume::job_files::JobFile;
+use crate::platform::retention::name_verified_mark;
 use crate::platform::schedule::{LOGIN, LoginWriter, Schedule, ScheduledJob, Scheduler};
 use crate::platform::{JobState, Jobs, Result, ensure, refused};
 
@@ -274,6 +275,13 @@ impl Scheduler for KubernetesPlatform {
 
     async fn run_job_once(&self, job: &ScheduledJob, armed: &Armed) -> Result<bool> {
         self.run_once(&job.name, armed).await.map(|()| true)
+    }
+
+    async fn mark_verified(&self, of: &Schedule, name: &str, armed: &Armed) -> Result<()> {
+        let pvc = (VOLUME.to_owned(), self.backup_name());
+        let pod = from_json(json!({"spec": self.build_backup_pod().await?}))?;
+        let mark = name_verified_mark(&of.prefix);
+        Box::pin(self.write_job_file(pod, &pvc, &mark, name, armed)).await
     }
 
     async fn measure_room(&self, _: &Schedule) -> Option<u64> {

@@ -11,6 +11,7 @@ use crate::platform::kubernetes::network::job_policy::{BACKUP_LABEL as LABEL, ad
 use crate::platform::kubernetes::pods::builder::variable;
 use crate::platform::kubernetes::release::{helm::Values, layout::source_of};
 use crate::platform::kubernetes::volume::helper_pod;
+use crate::platform::retention::RULE;
 use crate::platform::schedule::{LOGIN, SCRIPT, Schedule};
 use crate::platform::{Result, bail};
 
@@ -32,7 +33,7 @@ const INJECTION: [&str; 6] = [
 /// Returns the values of the chart's agent. `has_ca` is true if its Secret has a `ca.crt`.
 fn build_agent(schedule: &Schedule, account: &str, has_ca: bool) -> Value {
     let ((uri, host), secret) = schedule.s3.clone().unwrap_or_default();
-    // The agent removes every old file of its directory, so it gets one of its own.
+    // Only the files of this cluster are ever removed.
     let uri = format!("{}/{}/", uri.trim_end_matches('/'), schedule.prefix);
     let (scheme, host) = host.split_once("://").unwrap_or(("https", &host));
     let mut agent = json!({
@@ -40,7 +41,7 @@ fn build_agent(schedule: &Schedule, account: &str, has_ca: bool) -> Value {
         "serviceAccount": {"create": false, "name": account},
         "config": {
             "s3Host": host.trim_end_matches('/'), "s3Bucket": uri.split('/').nth(2), "s3Uri": uri,
-            "s3ExpireDays": schedule.keep.to_string(), "baoAuthPath": LOGIN, "baoRole": LOGIN,
+            "s3ExpireDays": "", "baoAuthPath": LOGIN, "baoRole": LOGIN,
         },
     });
     if scheme == "http" {
@@ -53,6 +54,18 @@ fn build_agent(schedule: &Schedule, account: &str, has_ca: bool) -> Value {
         agent["extraVolumeMounts"] = json!([{"name": "s3-ca", "mountPath": "/s3"}]);
     }
     agent
+}
+
+/// Adds a container like the agent's that removes old files. The agent itself would leave no history.
+fn add_pruning(template: &mut Value, days: u32) {
+    let mut container = template["spec"]["containers"][0].clone();
+    let script = [RULE, include_str!("prune_s3.sh")].concat();
+    container["name"] = json!("prune");
+    container["command"] = json!(["sh", "-c", script, "sh"]);
+    container["args"] = json!([days.to_string()]);
+    if let Some(containers) = template["spec"]["containers"].as_array_mut() {
+        containers.push(container);
+    }
 }
 
 impl KubernetesPlatform {
@@ -200,6 +213,9 @@ impl KubernetesPlatform {
                 continue;
             };
             Box::pin(self.fit_template(&mut job["template"])).await?;
+            if schedule.s3.is_some() {
+                add_pruning(&mut job["template"], schedule.keep);
+            }
             // A Job that hangs would keep all later ones from starting.
             job["activeDeadlineSeconds"] = json!(3600);
             job["backoffLimit"] = json!(2);
@@ -256,6 +272,20 @@ impl KubernetesPlatform {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn agent_removes_nothing_and_a_container_with_its_settings_does() {
+        let agent = build_agent(&Schedule::default(), "", false);
+        assert_eq!(agent["config"]["s3ExpireDays"], "");
+        let own = json!({"name": "bao-snapshot", "image": "agent", "envFrom": [{"prefix": "S3"}]});
+        let mut template = json!({"spec": {"containers": [own]}});
+        add_pruning(&mut template, 14);
+        let [first, added] = [0, 1].map(|it| &template["spec"]["containers"][it]);
+        assert_eq!((first, &added["envFrom"]), (&own, &own["envFrom"]));
+        assert_eq!(added["args"], json!(["14"]));
+        let script = added["command"][2].as_str().unwrap();
+        assert!(!["${", "$$", "{{"].iter().any(|it| script.contains(it)));
+    }
 
     #[test]
     fn store_on_plain_http_or_with_its_own_ca_gets_the_flag_of_s3cmd() {

@@ -87,6 +87,14 @@ pub(crate) const MANIFESTS: [Permission; 2] = [
     ),
 ];
 
+/// The permissions with which that driver adds the leader's Service. A run also works without them.
+pub(crate) const LEADER_SERVICE: [Permission; 3] = [
+    ("", "services", APPLY),
+    ("rbac.authorization.k8s.io", "roles", APPLY),
+    ("rbac.authorization.k8s.io", "rolebindings", APPLY),
+];
+const APPLY: &[&str] = &["get", "create", "patch", "delete"];
+
 /// Returns the permissions that the API server does not grant, each as verb and resource.
 pub(crate) async fn missing_permissions(
     platform: &KubernetesPlatform,

@@ -11,6 +11,8 @@ use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::{call, unless_forbidden};
 use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::api::fields::{POD_NAME, selector_of};
+use crate::platform::kubernetes::change::registers_pod;
+use crate::platform::kubernetes::release::kept_services::ROLES;
 use crate::platform::{AddressRole, ClientAddress, Endpoint, Result, Servers, refused};
 
 /// The kinds that lead clients from outside to a Service, with their API groups.
@@ -50,7 +52,49 @@ impl KubernetesPlatform {
                 service: Some((service.name_any(), port)),
             }
         };
-        Ok(services.into_iter().map(describe).collect())
+        let mut all: Vec<_> = services.into_iter().map(describe).collect();
+        let lost = self.list_lost_services().await?.into_iter();
+        all.extend(lost.map(|it| ClientAddress {
+            name: format!("Service {}", it.name_any()),
+            role: AddressRole::Lost,
+            endpoints: Vec::new(),
+            service: Some((it.name_any(), self.port.into())),
+        }));
+        Ok(all)
+    }
+
+    /// See [`crate::platform::Network::list_users_of`].
+    pub(super) async fn find_users_of(&self, name: &str) -> Result<Vec<String>> {
+        let service: Service = self.cluster.get(name).await?;
+        let mut users = self.find_routes_to(name).await?;
+        let kind = service.spec.as_ref().and_then(|it| it.type_.as_deref());
+        if let Some(kind @ ("LoadBalancer" | "NodePort")) = kind {
+            users.push(format!("the clients of its {kind}"));
+        }
+        let (found, _) = self.search_clients().await?;
+        let clients = found.clients.iter().filter(|it| it.service == name);
+        users.extend(clients.map(ToString::to_string));
+        // No search finds each client, and this is the address that they had before the move.
+        if users.is_empty() && name == self.layout.set {
+            users.push("the clients of the release".to_owned());
+        }
+        Ok(users)
+    }
+
+    /// See [`crate::platform::Network::list_unregistered`].
+    ///
+    /// Under `OnDelete` a member keeps the configuration that it started with.
+    pub(super) async fn find_unregistered(&self) -> Result<Vec<String>> {
+        if !registers_pod(&self.config_text().await?) || !self.has_leader_service().await? {
+            return Ok(Vec::new());
+        }
+        let mut found = Vec::new();
+        for member in self.members() {
+            let pod = self.cluster.find::<Pod>(&member).await?;
+            let lacks_role = |pod: Pod| ROLES.iter().all(|it| !pod.labels().contains_key(*it));
+            found.extend(pod.is_some_and(lacks_role).then_some(member));
+        }
+        Ok(found)
     }
 
     /// Asks for the server's status through a Service, from a member's pod.
@@ -74,7 +118,7 @@ impl KubernetesPlatform {
     }
 
     /// Names the routes with this backend, of the kinds that the user may list.
-    pub(super) async fn find_routes_to(&self, service: &str) -> Result<Vec<String>> {
+    async fn find_routes_to(&self, service: &str) -> Result<Vec<String>> {
         let mut names = Vec::new();
         for (group, kind) in ROUTES {
             let routes = unless_forbidden(list_routes(self, group, kind).await)?;

@@ -252,8 +252,16 @@ impl Network for KubernetesPlatform {
         self.ask_service(service, port, from).await
     }
 
-    async fn list_routes_to(&self, service: &str) -> Result<Vec<String>> {
-        self.find_routes_to(service).await
+    async fn list_users_of(&self, service: &str) -> Result<Vec<String>> {
+        Box::pin(self.find_users_of(service)).await
+    }
+
+    async fn list_unregistered(&self) -> Result<Vec<String>> {
+        self.find_unregistered().await
+    }
+
+    async fn retake_services(&self, armed: &Armed) -> Result<Vec<String>> {
+        self.retake_lost_services(armed).await
     }
 
     async fn close_services(&self, has_followers: bool, armed: &Armed) -> Result<ClosedServices> {

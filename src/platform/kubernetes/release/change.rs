@@ -211,6 +211,14 @@ pub(crate) fn find_config(server: &Value) -> Option<String> {
     }
 }
 
+/// True if a server with this configuration labels its pod, by which a Service finds the leader.
+pub(crate) fn registers_pod(text: &str) -> bool {
+    config::hcl::Object::parse(text).is_ok_and(|body| {
+        let mut blocks = body.blocks(&["service_registration"]);
+        blocks.any(|it| it.kind() == "kubernetes")
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -13,10 +13,11 @@ use crate::platform::Result;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::merge_patch;
 use crate::platform::kubernetes::api::fields::{pod_labels, selector_of};
+use crate::platform::kubernetes::api::labels::is_ours;
 use crate::platform::kubernetes::api::objects::with_uid;
 
 /// The labels that tell the leader from a standby.
-pub(super) const ROLES: [&str; 2] = ["openbao-active", "vault-active"];
+pub(crate) const ROLES: [&str; 2] = ["openbao-active", "vault-active"];
 /// The annotations of a kept Service: the `label=value` that it selected, and the run.
 const ROLE: &str = "baoctl/kept-role";
 const RUN: &str = "baoctl/kept-for";
@@ -83,7 +84,9 @@ impl KubernetesPlatform {
         let mut calls = Vec::new();
         for service in self.list_kept_services().await? {
             let (name, is_of_chart) = (service.name_any(), self.is_of_chart(&service));
-            let is_removable = is_of_chart && self.driver.uses_helm();
+            let is_of_helm = is_of_chart && self.driver.uses_helm();
+            let is_unclaimed = is_ours(&service) && find_kept_role(&service).is_some();
+            let is_removable = is_of_helm || is_unclaimed;
             // Git or the operator removes any other. Until then a switch needs its role.
             if service.annotations().get(RUN) > Some(&run.to_string())
                 || !is_removable && find_kept_role(&service).is_some()
@@ -91,7 +94,7 @@ impl KubernetesPlatform {
                 continue;
             }
             let mut rendered = Vec::new();
-            if is_removable {
+            if is_of_helm {
                 rendered = self.read_objects(self.deployed_revision().await?).await?;
                 rendered.retain(|it| it["kind"] == "Service" && it["metadata"]["name"] == name);
             }

@@ -49,6 +49,7 @@ impl KubernetesPlatform {
         } else {
             ApplyMode::Apply(armed)
         };
+        self.require_readiness(armed).await?;
         self.apply_in_order(&objects, mode).await?;
         self.forget_replicas(armed).await
     }
@@ -63,6 +64,8 @@ impl KubernetesPlatform {
         mode: ApplyMode<'_>,
     ) -> Result<(StatefulSet, Vec<FieldConflict>)> {
         let cluster = &self.cluster;
+        self.apply_leader_service(&objects.leader_service, mode)
+            .await?;
         let now = spec_replicas(&self.stateful_set().await?);
         let set = objects.stateful_set(now.min(objects.replicas));
         apply::<StatefulSet>(cluster, &set, mode).await?;
@@ -118,8 +121,15 @@ impl KubernetesPlatform {
         }
     }
 
+    /// Removes what only the members on Raft have needed.
+    pub(super) async fn remove_needless_objects(&self, armed: &Armed) -> Result<()> {
+        self.restore_publishing(armed).await?;
+        self.remove_leader_service(armed).await?;
+        self.remove_needless_budget(armed).await
+    }
+
     /// Removes the `PodDisruptionBudget` of a single member; one that baoctl did not apply stays.
-    pub(super) async fn remove_needless_budget(&self, armed: &Armed) -> Result<()> {
+    async fn remove_needless_budget(&self, armed: &Armed) -> Result<()> {
         if spec_replicas(&self.stateful_set().await?) > 1 {
             return Ok(());
         }

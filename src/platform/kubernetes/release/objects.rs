@@ -13,6 +13,7 @@ use super::spec::{ReleaseSpec, is_member_address, is_rolling};
 use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::is_applied;
+use crate::platform::kubernetes::api::fields::text;
 use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS};
 use crate::platform::kubernetes::inspect::cluster;
 use crate::platform::kubernetes::pods::builder::{field_variable, variable};
@@ -39,6 +40,8 @@ pub(crate) struct ReleaseObjects {
     pub(crate) replicas: u32,
     /// The `PodDisruptionBudget`, unless there is one.
     pub(crate) budget: Option<Value>,
+    /// The leader's Service and the Role for it, as far as they are missing.
+    pub(crate) leader_service: Vec<Value>,
 }
 
 impl ReleaseObjects {
@@ -53,7 +56,8 @@ impl ReleaseObjects {
         let container = set.spec.as_ref().and_then(|spec| server_in(&spec.template));
         let covered = cluster::find_budgets(platform, &set).await?;
         let of_others = covered.iter().any(|it| !is_applied(&it.metadata));
-        let register = platform.has_leader_service().await?;
+        let leader_service = platform.plan_leader_service(&set).await?;
+        let register = !leader_service.is_empty() || platform.has_leader_service().await?;
         let edit = platform
             .compute_change(switch, &text, register, Budget::OfChart)
             .await?;
@@ -63,6 +67,7 @@ impl ReleaseObjects {
             environment: container.map_or_else(Vec::new, |container| {
                 missing_variables(container, &config, &platform.layout.service)
             }),
+            leader_service,
             strategy: Some(ON_DELETE),
             replicas: switch.replicas,
             budget: (switch.replicas > 1 && !of_others)
@@ -162,6 +167,10 @@ impl ReleaseObjects {
                 budget["spec"]["maxUnavailable"]
             ));
         }
+        changes.extend(self.leader_service.iter().map(|it| {
+            let (kind, name) = (text(&it["kind"]), text(&it["metadata"]["name"]));
+            format!("{kind} {name}: for the clients of the leader")
+        }));
         changes
     }
 }
@@ -240,6 +249,7 @@ mod tests {
             },
             config: CONFIG.replace("file", "raft"),
             environment: missing_variables(container, &config, "bao-internal"),
+            leader_service: Vec::new(),
             strategy: Some(ON_DELETE),
             replicas: 3,
             budget: Some(build_budget(set, "bao", 3)),

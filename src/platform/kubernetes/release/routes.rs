@@ -6,7 +6,7 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::Service;
 use kube::ResourceExt;
 use kube::api::ListParams;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::kept_services::{ROLES, find_kept_role};
 use crate::journal::Armed;
@@ -14,6 +14,7 @@ use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::merge_or_try;
 use crate::platform::kubernetes::api::client::call;
 use crate::platform::kubernetes::api::fields::{Labels, POD_NAME, pod_labels, selector_of};
+use crate::platform::kubernetes::network::ports::may_select;
 use crate::platform::{ClientService, Result};
 
 /// The annotation of a Service whose selector this module has changed: where it leads to now.
@@ -59,18 +60,54 @@ impl KubernetesPlatform {
                 narrowed
             }
         };
+        let kept = member.map(|_| json!(before).to_string());
+        let annotations = json!({ROUTED: member, SELECTOR: kept});
+        self.set_selector(&found, &wanted, &annotations, armed)
+            .await
+    }
+
+    /// Lists the Services that were taken from a source, and that something has sent back there.
+    pub(crate) async fn list_lost_services(&self) -> Result<Vec<Service>> {
+        let mut all: Vec<Service> = self.cluster.list().await?;
+        all.retain(|it| it.annotations().get(ROUTED) == Some(&self.options.release));
+        if !all.is_empty() {
+            let labels = pod_labels(&self.stateful_set().await?);
+            all.retain(|it| !may_select(it, &labels));
+        }
+        Ok(all)
+    }
+
+    /// Lets those Services lead to the members again. Returns their names.
+    pub(crate) async fn retake_lost_services(&self, armed: &Armed) -> Result<Vec<String>> {
+        let selector = self.stateful_set().await?.spec.map(|it| it.selector);
+        let wanted = selector.and_then(|it| it.match_labels).unwrap_or_default();
+        let mut names = Vec::new();
+        for service in self.list_lost_services().await? {
+            // A rollback returns the selector that its owner has written last.
+            let annotations = json!({SELECTOR: json!(selector_of(&service)).to_string()});
+            self.set_selector(&service, &wanted, &annotations, Some(armed))
+                .await?;
+            names.push(service.name_any());
+        }
+        Ok(names)
+    }
+
+    async fn set_selector(
+        &self,
+        service: &Service,
+        wanted: &Labels,
+        annotations: &Value,
+        armed: Option<&Armed>,
+    ) -> Result<()> {
         // In a merge patch, null removes a label.
+        let (name, now) = (service.name_any(), selector_of(service));
         let removed = now.keys().map(|key| (key, None));
         let added = wanted.iter().map(|(key, value)| (key, Some(value)));
         let selector: BTreeMap<_, _> = removed.chain(added).collect();
-        let kept = member.map(|_| json!(before).to_string());
-        let patch = json!({
-            "metadata": {"annotations": {ROUTED: member, SELECTOR: kept}},
-            "spec": {"selector": selector}
-        });
-        let doing = format!("changing the selector of Service {service}");
-        let services = self.cluster.api::<Service>();
-        merge_or_try(&services, service, &patch, doing, armed).await
+        let patch =
+            json!({"metadata": {"annotations": annotations}, "spec": {"selector": selector}});
+        let doing = format!("changing the selector of Service {name}");
+        merge_or_try(&self.cluster.api::<Service>(), &name, &patch, doing, armed).await
     }
 }
 

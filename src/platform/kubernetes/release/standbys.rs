@@ -5,17 +5,20 @@ use std::sync::OnceLock;
 
 use async_trait::async_trait;
 use itertools::Itertools;
-use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
 use k8s_openapi::api::core::v1::Service;
 use kube::ResourceExt;
 use serde_json::json;
 
+use super::driver::DriverKind;
 use super::spec::ReleaseSpec;
 use crate::model::Meter;
 use crate::platform::config::{DISABLE_STANDBY_READS, ServerConfig};
 use crate::platform::kubernetes::KubernetesPlatform;
+use crate::platform::kubernetes::api::client::unless_forbidden;
 use crate::platform::kubernetes::inspect::has_unseal_script;
 use crate::platform::kubernetes::pods::probe::{passes, server_of};
+use crate::platform::kubernetes::usage::Use;
 use crate::platform::standbys::{ConsistentReads, ReadyServices, Standbys};
 use crate::platform::{ReleaseChange, Result, find_auto_seal};
 
@@ -71,25 +74,40 @@ impl KubernetesPlatform {
             Err("your own values decide that")
         } else if self.layout.common_host().is_some() || names_own_service(&set) {
             Err("their own pods may need a Service to unseal or probe them")
-        } else if !has_unseal_script(&set) && find_auto_seal(self).await.is_none() {
-            Err("they do not unseal themselves, and what unseals them may need a Service")
+        } else if !has_unseal_script(&set)
+            && find_auto_seal(self).await.is_none()
+            && self.has_unsealer_beside().await?
+        {
+            Err("a workload of the namespace unseals them, and may need a Service")
         } else {
             plan_probe(&set)
         };
         match planned {
             Ok(planned) => {
-                let (all, ui) = (
-                    self.cluster.list::<Service>().await?,
-                    set.name_any() + "-ui",
-                );
-                let has_ui = all.iter().any(|it| it.name_any() == ui);
+                // The checks name a missing permission.
+                let all = unless_forbidden(self.cluster.list::<Service>().await)?;
+                let ui = set.name_any() + "-ui";
+                let has_ui = all.iter().flatten().any(|it| it.name_any() == ui);
+                let keeps_probe =
+                    self.driver == DriverKind::Manifests && planned.probe_path.is_none();
+                let why = "with this driver, that takes the values of the chart";
+                reads.obstacle = (!self.generates_values() && !keeps_probe).then(|| why.to_owned());
                 reads.services = Some(ReadyServices { has_ui, ..planned });
-                let why = "this driver changes no Service: that takes the values of the chart";
-                reads.obstacle = (!self.generates_values()).then(|| why.to_owned());
             }
             Err(why) => reads.obstacle = Some(why.to_owned()),
         }
         Ok(())
+    }
+
+    /// True if a Job, a CronJob or a Deployment of the namespace unseals servers, also a stopped one.
+    async fn has_unsealer_beside(&self) -> Result<bool> {
+        let jobs = self.list_jobs_that(&[Use::Unseals, Use::Initialises]).await;
+        let deployments = unless_forbidden(self.cluster.list::<Deployment>().await)?;
+        let unseals = |it: &Deployment| {
+            it.name_any().contains("unseal") || Use::of(&json!(it.spec).to_string()) != Use::Reads
+        };
+        Ok(unless_forbidden(jobs)?.is_some_and(|it| !it.is_empty())
+            || deployments.iter().flatten().any(unseals))
     }
 
     /// Returns the changes that this run makes to the release.
@@ -113,7 +131,8 @@ impl KubernetesPlatform {
         let mut found = before.problems_after(change, after);
         if matches!(change, ReleaseChange::SwitchToRaft(_)) && self.lacks_reads(after) {
             found.push(format!(
-                "--consistent-reads needs `{DISABLE_STANDBY_READS} = true` in the configuration"
+                "the configuration needs `{DISABLE_STANDBY_READS} = true`, so that clients read their own writes \
+                 (--standby-reads gives that up)"
             ));
         }
         found

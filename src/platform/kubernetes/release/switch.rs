@@ -29,8 +29,8 @@ use crate::platform::{
 };
 
 /// The label by which a Service selects the leader, and the one with its release.
-const ACTIVE: &str = "openbao-active";
-const INSTANCE: &str = "app.kubernetes.io/instance";
+pub(super) const ACTIVE: &str = "openbao-active";
+pub(super) const INSTANCE: &str = "app.kubernetes.io/instance";
 
 #[async_trait]
 impl ReleaseControl for KubernetesPlatform {
@@ -249,9 +249,10 @@ impl ClusterRelease for KubernetesPlatform {
                 "helm rollback to revision {}, for helm's history; with later values, helm upgrade",
                 previous.revision
             )),
-            DriverKind::Manifests => {
-                Some("remove the PodDisruptionBudget, if the run added it".to_owned())
-            }
+            DriverKind::Manifests => Some(
+                "remove the PodDisruptionBudget and the leader's Service, if the run added them"
+                    .to_owned(),
+            ),
             DriverKind::Manual => None,
         }
     }

@@ -12,6 +12,7 @@ use crate::journal::Armed;
 use crate::model::{Meter, StorageKind};
 use crate::platform::config::{ServerConfig, have_same_seals, restore_storage};
 use crate::platform::kubernetes::KubernetesPlatform;
+use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS};
 use crate::platform::kubernetes::pods::members::spec_replicas;
 use crate::platform::{PreviousRelease, ReleaseChange, Result, RollbackKeeper, ensure};
 
@@ -154,11 +155,10 @@ impl KubernetesPlatform {
                 self.helm.describe_manual_rollback(&previous.revision).await,
             ),
             DriverKind::Manifests => (
-                self.remove_needless_budget(armed).await.err()?,
+                self.remove_needless_objects(armed).await.err()?,
                 format!(
-                    "run `{} delete poddisruptionbudget {}` if the run added it",
-                    self.cluster.kubectl(),
-                    self.layout.set
+                    "remove what the run has added: `{} get poddisruptionbudgets,services,roles,rolebindings -l {MANAGED_BY}={OURS}`",
+                    self.cluster.kubectl()
                 ),
             ),
             DriverKind::Manual => return None,

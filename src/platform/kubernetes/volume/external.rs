@@ -33,8 +33,8 @@ impl KubernetesPlatform {
         }
     }
 
-    /// Does the task in the pod, and starts that if it does not run.
-    pub(super) async fn run_on_storage(&self, task: StorageTask) -> Result<()> {
+    /// Does the task in the pod, and starts that if it does not run. Returns the output.
+    pub(super) async fn run_on_storage(&self, task: StorageTask) -> Result<Vec<u8>> {
         check_may_change(self.options.observe_only)?;
         Box::pin(self.start_storage_pod()).await?;
         let is_vault = self.layout.command.contains("vault server");
@@ -50,7 +50,7 @@ impl KubernetesPlatform {
             // Only a new pod reads a corrected Secret.
             self.remove_storage_pod().await?;
         }
-        checked
+        checked.map(|()| output)
     }
 
     /// Removes the pod, and waits until it is gone.

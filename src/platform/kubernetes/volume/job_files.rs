@@ -1,4 +1,4 @@
-//! Files that a Job of the platform wrote to its PVC, read in a helper pod.
+//! Files on the PVC of a Job, read and written in a helper pod.
 
 use std::path::Path;
 use std::time::Duration;
@@ -22,6 +22,7 @@ const FIND_FILE: &str = r#"find "$1" -type f -size +0 -mmin "-$2" -exec ls -S {}
 const FIND_RECENT: &str = r#"find "$1" -type f -size +2 -mmin "-$2" -exec ls -t {} + | head -n 1"#;
 const FIND_NEWEST: &str = r#"ls -t "$1"/scheduled-*.snap | grep -F -m 1 -e "$2" ||
     { echo "no such snapshot; the PVC has:" $(ls -t "$1" | head -n 30) >&2; exit 1; }"#;
+const REPLACE_FILE: &str = r#"cd "$1" && echo "$3" >"$2.new" && sync && mv "$2.new" "$2""#;
 const PROGRAMS: [&str; 4] = ["find", "ls", "head", "cat"];
 
 /// A file on a Job's PVC.
@@ -52,29 +53,60 @@ impl KubernetesPlatform {
         meter: &dyn Meter,
         armed: &Armed,
     ) -> Result<String> {
-        let name = self.job_helper_name();
-        let image = self.options.helper_image.as_deref();
-        let (mut pod, directory) = build(template, &name, target, image)?;
+        let (shell, directory) = self.open_job_volume(template, target, true, armed).await?;
+        let fetched = fetch_file(&shell, &directory, wanted, to, meter).await;
+        self.discard_job_helper(armed).await.and(fetched)
+    }
+
+    /// Replaces a small file on a Job's PVC. Its text is no secret.
+    pub(crate) async fn write_job_file(
+        &self,
+        template: PodTemplateSpec,
+        target: &(String, String),
+        name: &str,
+        text: &str,
+        armed: &Armed,
+    ) -> Result<()> {
+        let (shell, directory) = self.open_job_volume(template, target, false, armed).await?;
+        let written = shell.run(REPLACE_FILE, &[&directory, name, text]).await;
+        self.discard_job_helper(armed).await?;
+        written.map(drop)
+    }
+
+    /// Starts the helper pod, and returns a shell in it with the directory of the volume.
+    async fn open_job_volume(
+        &self,
+        template: PodTemplateSpec,
+        target: &(String, String),
+        is_read_only: bool,
+        armed: &Armed,
+    ) -> Result<(Shell, String)> {
+        let (name, image) = (self.job_helper_name(), self.options.helper_image.as_deref());
+        let (mut pod, directory) = build(template, &name, target, image, is_read_only)?;
         pod.metadata.labels = Some(labels(&self.options.release));
         // One of a killed run may have another PVC.
+        self.discard_job_helper(armed).await?;
+        let shell = self.volumes.open_pod(&pod, &target.1).await;
+        if shell.is_err() {
+            self.discard_job_helper(armed).await?;
+        }
+        Ok((shell?, directory))
+    }
+
+    async fn discard_job_helper(&self, armed: &Armed) -> Result<()> {
+        let name = self.job_helper_name();
         self.cluster.discard::<Pod>(&name, 1, armed).await?;
-        let fetched = async {
-            let shell = self.volumes.open_pod(&pod, &target.1).await?;
-            fetch_file(&shell, &directory, wanted, to, meter).await
-        };
-        let fetched = fetched.await;
-        self.cluster.discard::<Pod>(&name, 1, armed).await?;
-        fetched
+        Ok(())
     }
 }
 
-/// Builds a helper pod that runs as the Job's own pods and cannot write. Returns it with the
-/// directory of the volume.
+/// Builds a helper pod that runs as the Job's own pods. Returns it with the directory of the volume.
 fn build(
     mut template: PodTemplateSpec,
     name: &str,
     (volume, pvc): &(String, String),
     image: Option<&str>,
+    is_read_only: bool,
 ) -> Result<(Pod, String)> {
     if let Some(pod) = &mut template.spec {
         let first = pod.init_containers.take();
@@ -85,7 +117,7 @@ fn build(
     let mounts = containers.flat_map(|it| it.volume_mounts.iter_mut().flatten());
     let mut directory = String::new();
     for mount in mounts.filter(|it| it.name == *volume) {
-        mount.read_only = Some(true);
+        mount.read_only = Some(is_read_only);
         directory.clone_from(&mount.mount_path);
     }
     Ok((pod, directory))
@@ -157,7 +189,7 @@ mod tests {
         }}))
         .unwrap();
         let target = ("backup".to_owned(), "vault-backup".to_owned());
-        let (pod, directory) = build(template, "it", &target, None).unwrap();
+        let (pod, directory) = build(template, "it", &target, None, true).unwrap();
         assert_eq!(directory, "/backup");
         let spec = serde_json::to_value(pod).unwrap()["spec"].clone();
         assert_eq!(spec["securityContext"]["runAsUser"], 70);

@@ -28,7 +28,7 @@ use self::access::{DataDirectory, VolumeAccess};
 use self::helper_pod::WORK;
 use crate::journal::Armed;
 use crate::model::{Meter, Unit};
-use crate::platform::external::StorageTask;
+use crate::platform::external::{RowCount, StorageTask};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::exec::ScriptExit;
 use crate::platform::kubernetes::release::layout::{NODE_ID, has_env, server_in};
@@ -149,6 +149,14 @@ impl Volumes for KubernetesPlatform {
         archive::update(&data, base, manifest, to, meter).await
     }
 
+    async fn count_rows(&self) -> Result<Option<RowCount>> {
+        RowCount::parse(&self.run_on_storage(StorageTask::CountRows).await?).map(Some)
+    }
+
+    async fn read_entry_limit(&self, _: &str) -> Result<Option<u64>> {
+        Ok(self.server_config().await?.max_entry_size)
+    }
+
     async fn read_entry(&self, member: &str, key: &str) -> Result<Option<Vec<u8>>> {
         let path = self.entry_path(member, key).await?;
         read_file(self.volumes.open_source(member).await?, &path).await
@@ -156,7 +164,7 @@ impl Volumes for KubernetesPlatform {
 
     async fn write_entry(&self, member: &str, key: &str, file: &[u8], armed: &Armed) -> Result<()> {
         if self.is_external && key == listing::MIGRATION_LOCK {
-            return self.run_on_storage(StorageTask::Lock).await;
+            return self.run_on_storage(StorageTask::Lock).await.map(drop);
         }
         let path = self.entry_path(member, key).await?;
         let data = require_data(member, self.volumes.open_source(member).await?)?;
@@ -167,7 +175,7 @@ impl Volumes for KubernetesPlatform {
 
     async fn remove_entry(&self, member: &str, key: &str, armed: &Armed) -> Result<()> {
         if self.is_external && key == listing::MIGRATION_LOCK {
-            return self.run_on_storage(StorageTask::Unlock).await;
+            return self.run_on_storage(StorageTask::Unlock).await.map(drop);
         }
         let path = self.entry_path(member, key).await?;
         match self.volumes.open_source(member).await? {

@@ -17,6 +17,8 @@ use crate::storage::{self, SavedStore};
 /// Even an empty store has 16 MiB, an exec stream carries a few MB/s, and clients are waiting.
 const PACK: &str = "if command -v gzip >/dev/null; then gzip -1; else cat; fi";
 const MEASURE: &str = r#"stat -c %s "$1/vault.db" "$1/raft/raft.db""#;
+/// Prints nothing if the directory has no store, and fails if it cannot be entered.
+const LIST_STORE: &str = r#"cd "$1" && { [ ! -e vault.db ] || echo vault.db; }"#;
 const COPY_RUNNING: &str = include_str!("scripts/copy_running_store.sh");
 /// The first bytes of a gzip file. A store starts with zeros.
 const GZIP: [u8; 2] = [0x1f, 0x8b];
@@ -77,6 +79,15 @@ pub(super) async fn save(
     to: &Path,
     meter: &dyn Meter,
 ) -> Result<Option<SavedStore>> {
+    // Such a directory may have only a log, or the files of the old storage.
+    let is_aside = data
+        .path
+        .rsplit('/')
+        .next()
+        .is_some_and(|it| it.starts_with("raft-aside-"));
+    if is_aside && data.shell.run(LIST_STORE, &[&data.path]).await?.is_empty() {
+        return Ok(None);
+    }
     save_output(data, &format!(r#"{PACK} <"$1/vault.db""#), to, meter).await
 }
 

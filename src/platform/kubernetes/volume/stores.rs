@@ -15,12 +15,17 @@ use crate::model::{Meter, StorageKind};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::stores::USUAL_NAMES;
 use crate::platform::{FoundStore, PEBBLEDB_LOCK, Result, SourceDirectory, Stores, bail};
+use crate::storage::data_dir::is_foreign_lock;
 use crate::storage::{DigestList, SourceState};
 
 const LIST_STORES: &str = include_str!("scripts/list_stores.sh");
 
 fn parse_store(line: &str) -> Option<FoundStore> {
     let (name, directory) = line.split_once(' ')?;
+    let name = match name.split_once('=') {
+        Some((name, lock)) => is_foreign_lock(lock.as_bytes()).then_some(name)?,
+        None => name,
+    };
     let all = [StorageKind::File, StorageKind::Pebbledb, StorageKind::Raft];
     Some(FoundStore {
         storage: all.into_iter().find(|it| it.name() == name)?,

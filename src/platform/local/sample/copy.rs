@@ -8,7 +8,7 @@ use std::path::Path;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-use super::server::{store_keys, unseal};
+use super::server::unseal;
 use super::source::require_empty_source;
 use crate::bao::Keys;
 use crate::files::{self, file_error};
@@ -16,9 +16,9 @@ use crate::journal::Armed;
 use crate::model::{Meter, SilentMeter, StorageKind};
 use crate::platform::local::machine::Machine;
 use crate::platform::local::relay::{Relay, blocking};
-use crate::platform::local::{LocalPlatform, Protection, pebbledb};
+use crate::platform::local::{LocalPlatform, pebbledb};
 use crate::platform::prelude::*;
-use crate::platform::{Error, Result, bail, find_auto_seal, refused};
+use crate::platform::{Error, Result, bail, refused};
 use crate::storage::barrier::KEYRING;
 use crate::storage::barrier::offline::StoredCopy;
 use crate::storage::key::key_to_path;
@@ -29,18 +29,7 @@ use crate::storage::{
 /// Starts and unseals the first member with a copy of `data`.
 ///
 /// `data` is a data directory or an archive of it; for a source on `pebbledb` the directory of a
-/// store. The keys in the file `keys` are kept in the release's unseal Secret.
-pub async fn copy_source(
-    platform: &LocalPlatform,
-    data: &Path,
-    keys: &Path,
-    meter: &dyn Meter,
-) -> Result<()> {
-    start_on_copy(platform, data, (&read_keys(keys)?, Some(keys)), meter).await?;
-    Ok(())
-}
-
-/// Does as [`copy_source`] with keys that are read, and their file. Returns what the copy has.
+/// store. The keys come with their file, if they have one. Returns what the copy has.
 pub(crate) async fn start_on_copy(
     platform: &LocalPlatform,
     data: &Path,
@@ -52,7 +41,7 @@ pub(crate) async fn start_on_copy(
     let first = require_empty_source(platform).await?;
     let (from, node) = (data.to_owned(), platform.files(&first)?);
     let storage = platform.topology().source();
-    Protection::establish(platform, None)?;
+    platform.prepare_for_copy(file).await?;
     meter.waiting("the copy of the data");
     let summary = blocking(meter, move |relay| match storage {
         StorageKind::Pebbledb => {
@@ -71,7 +60,6 @@ pub(crate) async fn start_on_copy(
     // on this machine.
     edits.extend(AUDIT_TABLES.map(|table| (table.to_owned(), None)));
     platform.edit_before_start(&first, &edits, meter).await?;
-    store_keys(platform, keys, &armed).await?;
     meter.waiting("the first start of the source");
     platform.restart_server(&first, &armed).await?;
     let node = platform.http_node(&first)?;
@@ -84,26 +72,6 @@ pub(crate) async fn start_on_copy(
         _ => error,
     })?;
     Ok(summary)
-}
-
-/// Keeps the keys in the file `keys` in the release's unseal Secret.
-///
-/// The servers that open the data of these keys reach nothing outside.
-pub async fn keep_keys_of(platform: &LocalPlatform, keys: &Path) -> Result<()> {
-    keep_keys(platform, &read_keys(keys)?).await
-}
-
-/// Does as [`keep_keys_of`] with keys that are read.
-pub(crate) async fn keep_keys(platform: &LocalPlatform, keys: &Keys) -> Result<()> {
-    // No journal: a new release has no Secret to lose.
-    let armed = Armed::for_own_server();
-    Protection::establish(platform, find_auto_seal(platform).await.as_deref())?;
-    store_keys(platform, keys, &armed).await
-}
-
-fn read_keys(path: &Path) -> Result<Keys> {
-    let file = File::open(path).map_err(file_error("read", path))?;
-    Keys::read(file).map_err(|why| refused!("{}: {why}", path.display()))
 }
 
 /// Reads the number of shares that unseal a data directory.

@@ -7,7 +7,6 @@ mod secrets;
 mod server;
 mod source;
 
-pub use copy::{copy_source, keep_keys_of};
-pub(crate) use copy::{keep_keys, start_on_copy};
+pub(crate) use copy::start_on_copy;
 pub use data::{Sample, SampleData, verify};
 pub use source::{SampleOptions, make_source};
