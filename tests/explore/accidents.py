@@ -9,6 +9,7 @@ import signal
 from collections.abc import Callable
 
 from by_hand import damage_store, lose_disk, open_members
+from copies import CLEANUP, type_guarded
 from obstacles import OBSTACLES, is_isolated, remove_named
 from script import Step
 from terminal import Output
@@ -161,7 +162,7 @@ def repair_too_early(world: World, words: list[str]) -> None:
     """Types a repair before the tasks of a person are done. No store may go for their sake."""
     stores = [world.servers.node(it.member) / "data" / "vault.db" for it in world.obstacles]
     before = [it.stat().st_ino for it in stores]
-    world.terminal.type(words)
+    type_guarded(world, words)
     if before != [it.exists() and it.stat().st_ino for it in stores]:
         raise Violation("keeps-store", "a store was replaced for a closed port or a full disk")
 
@@ -174,6 +175,8 @@ def lead_out(world: World, step: Step) -> None:
     pause(6)
     if "revoked-token" in step.get("what"):
         check_with_revoked_token(world, paused, step.get("what") == "revoked-token")
+    if step.get("cleanup"):
+        type_guarded(world, CLEANUP + keys)
     while (output := check(world, keys, paused)).code != 0:
         offers = list_repairs(output)
         if world.obstacles and offers and step.get("operator") == "impatient":
@@ -185,7 +188,7 @@ def lead_out(world: World, step: Step) -> None:
         while output.code != 0:
             if not offers or typed == COMMANDS:
                 raise Violation("way-out", f"after {typed} printed commands: {output.text[-300:]}")
-            output, typed = world.terminal.type(offers[0]), typed + 1
+            output, typed = type_guarded(world, offers[0]), typed + 1
             offers = output.list_next()
             if remove_named(world, output.text):
                 break

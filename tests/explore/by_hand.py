@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from script import Step
 from seals import Shares
-from traffic import fetch_snapshot
+from traffic import fetch_store
 from verdicts import Inconclusive, NotYet, pause, require, retry
 from world import Backup, World
 
@@ -75,7 +75,7 @@ def restart_standbys(world: World, leader: str) -> None:
     with world.traffic.lock:
         marker = world.traffic.write_marker()
     for member in (it for it in world.members if it != leader):
-        fetch_snapshot(world.servers, member, marker)
+        fetch_store(world.servers, member, marker)
         world.servers.stop(member)
         open_members(world, [member])
 
@@ -111,8 +111,8 @@ def lose_cluster(world: World, step: Step) -> Backup:
 def lose_disk(world: World, member: str) -> None:
     world.servers.stop(member, signal.SIGKILL)
     data = world.servers.node(member) / "data"
-    shutil.rmtree(data / "raft")
-    (data / "vault.db").unlink()
+    shutil.rmtree(data / "raft", ignore_errors=True)
+    (data / "vault.db").unlink(missing_ok=True)
 
 
 def damage_store(world: World, member: str) -> None:
@@ -126,7 +126,7 @@ def break_members(world: World, step: Step) -> None:
     with world.traffic.lock:
         marker = world.traffic.write_marker()
         for member in world.members:
-            fetch_snapshot(world.servers, member, marker)
+            fetch_store(world.servers, member, marker)
         for member in (world.members * 2)[first : first + count]:
             (lose_disk if step.get("how") == "remove" else damage_store)(world, member)
 

@@ -103,6 +103,7 @@ def accept_rollback(world: World, attempt: Attempt) -> None:
 def migrate_raft(world: World, step: Step) -> None:
     voters = step.get("voters", "3")
     flags = ["--runbook", step.get("runbook", "migrate-raft-direct"), "--voters", voters]
+    flags += ["--standby-reads"] * (step.get("reads") == "standby")
     operate(world, step, flags, lambda: replace(world.cluster, storage="raft", voters=int(voters)))
 
 
@@ -169,7 +170,8 @@ def overwrite(world: World, step: Step) -> None:
 
 def restore(world: World, step: Step) -> None:
     backup, voters = lose_cluster(world, step), step.get("voters", "1")
-    flags = [str(backup.file), "--voters", voters]
+    # The operator means this snapshot, also if a run has a newer copy.
+    flags = [str(backup.file), "--voters", voters, "--lose-writes"]
     flags += ["--runbook", step.get("runbook")] if step.get("runbook") else []
     if not operate(world, step, flags, lambda: replace(backup.cluster, voters=int(voters))):
         raise Violation("restore", f"{backup.file} opens, but was not restored")
@@ -199,8 +201,8 @@ def rollback(world: World, step: Step) -> None:
     newest = world.terminal.read_history()[-1]
     if newest["status"] == "unfinished":
         world.terminal.type(["rollback"])
-    name = [] if newest["run"] == run.id else [run.id]
-    attempt.carry_out(attempt.fill_in(["rollback", *name, *flags]))
+    # After a refused command, only its name undoes a finished run.
+    attempt.carry_out(attempt.fill_in(["rollback", run.id, *flags]))
     statuses = {it["run"]: it["status"] for it in world.terminal.read_history()}
     is_rolled_back = statuses[run.id] == "rolled-back"
     if is_rolled_back:

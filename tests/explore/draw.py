@@ -80,11 +80,12 @@ def weigh_steps(world: World, last_change: str) -> dict[str, float]:
 
 def draw_options(random: Random, world: World, name: str, number: int) -> dict[str, str]:
     seal, voters = world.cluster.seal.kind, random.choice(["1", "3"])
+    reads = random.choice([{}, {"reads": "standby"}])
     match name:
         case "migrate-raft":
             others = ["migrate-raft", "migrate-raft-fast", "operator-migrate"]
             runbooks = ["migrate-raft-direct"] * 4 + (others if seal == "shamir" else [])
-            return {"runbook": random.choice(runbooks), "voters": voters}
+            return {"runbook": random.choice(runbooks), "voters": voters} | reads
         case "migrate-seal":
             seals = ["shamir"] * 4 + ["static", "static", "transit"]
             return {"to": random.choice([it for it in seals if it != seal])}
@@ -138,12 +139,30 @@ def draw_step(seed: int, world: World, earlier: list[Step]) -> Step:
     return Step(name, options | draw_fault(random, world, kind, options.get("writes") == "keep"))
 
 
+def draw_second_accident(random: Random, world: World) -> Step:
+    """Draws an accident of a run itself, and the moment of a cleanup."""
+    then = {"then": random.choice(["resume", "rollback"]), "cleanup": str(random.randrange(4))}
+    if world.cluster.voters == 1 or random.random() < 0.5:
+        moments = MOMENTS[world.runs[-1].command].split()
+        older = {"after": random.choice(moments)} if random.random() < 0.8 else {}
+        members = random.choice(["serving", "sealed", "down"])
+        return Step("lose-journal", older | {"members": members} | then)
+    disks = {"survivor": str(random.randrange(3)), "member": random.choice("0012")}
+    repair = {"until": random.choice(["save", "recover", "recover"])}
+    before = {it: "yes" for it in ("cleaned", "backup") if random.random() < 0.7}
+    return Step("lose-disk-in-repair", disks | repair | before | then)
+
+
 def draw_accident(seed: int, world: World, earlier: list[Step]) -> Step:
     """Draws one or two accidents of three voters, or one inside a run that is killed."""
     random, cluster = Random(f"{seed}/{len(earlier)}"), world.cluster
     if cluster.storage == "file":
-        return Step("migrate-raft", {"runbook": "migrate-raft-direct", "voters": "3"})
-    where = {"member": str(random.randrange(3))}
+        others = ["migrate-raft"] * (cluster.seal.kind == "shamir")
+        runbook = random.choice(["migrate-raft-direct"] * 2 + others)
+        return Step("migrate-raft", {"runbook": runbook, "voters": random.choice("133333")})
+    if cluster.voters == 1 or random.random() < 0.3:
+        return draw_second_accident(random, world)
+    where = {"member": str(random.randrange(3))} | random.choice([{}, {}, {"cleanup": "yes"}])
     runs = ["upgrade"] * (cluster.version == OLD_VERSION)
     runs += ["rotate-keys", "migrate-seal"] * bool(cluster.shares.values)
     if runs and random.random() < 0.2:

@@ -11,13 +11,14 @@ import by_hand
 import commands
 import model
 import obstacles
+import second_accidents
 from draw import draw_accident, draw_source, draw_step
 from script import Step, Transcript
 from servers import end_processes
-from verdicts import Inconclusive, NotYet, Stopped, Violation
+from verdicts import Ended, Inconclusive, NotYet, Stopped, Violation
 from world import World
 
-STEPS = commands.STEPS | by_hand.STEPS | accidents.STEPS
+STEPS = commands.STEPS | by_hand.STEPS | accidents.STEPS | second_accidents.STEPS
 
 
 @dataclass(frozen=True)
@@ -60,6 +61,8 @@ class Episode:
     def run(self) -> Outcome:
         try:
             self.take_steps()
+        except Ended:
+            self.outcome.steps += 1
         except Stopped:
             self.outcome.ending = "no violation until the end of the time"
         except (Inconclusive, NotYet) as error:

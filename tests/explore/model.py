@@ -13,9 +13,8 @@ from offline import (
     Closed,
     Store,
     read_directory,
-    read_snapshot,
 )
-from traffic import fetch_snapshot, read_contents
+from traffic import fetch_store, read_contents
 from verdicts import NotYet, Violation, require
 from world import Backup, World
 
@@ -28,7 +27,7 @@ def check(world: World, number: int) -> list[Violation]:
         require("serves", lambda: check_members(world))
         marker = world.traffic.write_marker()
         found = list(check_holdings(world))
-        stores = {it: fetch_store(world, it, marker, number) for it in world.members}
+        stores = {it: read_member(world, it, marker, number) for it in world.members}
         backups = []
         for member, (store, file) in stores.items():
             entries = open_store(world, member, store)
@@ -99,13 +98,16 @@ def check_holdings(world: World) -> Iterator[Violation]:
         yield Violation("secret", "the unseal Secret has shares that are not today's")
 
 
-def fetch_store(world: World, member: str, marker: str, number: int) -> tuple[Store, Path | None]:
-    """Returns a member's own data, and on Raft the file of its snapshot."""
+def read_member(world: World, member: str, marker: str, number: int) -> tuple[Store, Path | None]:
+    """Returns a member's own data, and the file of its snapshot if it gives one."""
     if world.cluster.storage == "file":
         return read_directory(world.servers.node(member) / "data"), None
+    store, snapshot = fetch_store(world.servers, member, marker)
+    if not snapshot:
+        return store, None
     file = world.directory / "explorer" / f"after-{number}-{member}.snap"
-    file.write_bytes(fetch_snapshot(world.servers, member, marker))
-    return read_snapshot(file.read_bytes()), file
+    file.write_bytes(snapshot)
+    return store, file
 
 
 def describe_key(world: World, blob: bytes) -> str:

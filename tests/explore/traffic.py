@@ -6,8 +6,9 @@ import re
 import threading
 from typing import Any
 
+from bolt import read_store
 from ledger import Contents, Ledger
-from offline import Closed, read_fields, read_snapshot
+from offline import Closed, Store, read_fields, read_snapshot
 from servers import Servers
 from verdicts import NotYet, require
 
@@ -44,18 +45,22 @@ def name_version(key: dict[str, str]) -> str:
     return f"transit-key-{key['public_key'][:12]}"
 
 
-def fetch_snapshot(servers: Servers, member: str, marker: str) -> bytes:
-    """Returns a snapshot of the member's own store, once that has the marker."""
+def fetch_store(servers: Servers, member: str, marker: str) -> tuple[Store, bytes | None]:
+    """Returns the member's own store once that has the marker, and its snapshot if it gives one."""
 
-    def fetch() -> bytes:
-        snapshot = servers.fetch(member, "GET", "sys/storage/raft/snapshot")
+    def fetch() -> tuple[Store, bytes | None]:
+        status, snapshot = servers.send(member, "GET", "sys/storage/raft/snapshot")
+        if status not in (200, 307):
+            raise NotYet(f"{member} gives no snapshot: {status} {snapshot[:300]!r}")
         try:
-            names = read_snapshot(snapshot).entries
+            # A standby that does not read leaves snapshots to the leader.
+            file = servers.node(member) / "data" / "vault.db"
+            store = read_snapshot(snapshot) if status == 200 else read_store(file)
         except Closed as error:
-            raise NotYet(f"the snapshot of {member}: {error}") from None
-        if not any(name.endswith(f"/{marker}") for name in names):
+            raise NotYet(f"the store of {member}: {error}") from None
+        if not any(name.endswith(f"/{marker}") for name in store.entries):
             raise NotYet(f"{member} lacks the last write")
-        return snapshot
+        return store, snapshot if status == 200 else None
 
     return require("replicates", fetch)
 

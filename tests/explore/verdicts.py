@@ -29,6 +29,10 @@ class Stopped(Exception):
     """The exploration is over."""
 
 
+class Ended(Exception):
+    """A step was checked, and no other can follow it."""
+
+
 class NotYet(Exception):
     """A server has not given the wanted answer, but may do so later."""
 
