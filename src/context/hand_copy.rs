@@ -14,6 +14,7 @@ use crate::model::{StorageKind, counted};
 use crate::platform::Stores;
 use crate::storage::barrier::offline::split_namespace;
 use crate::storage::barrier::{KEYRING, UNSEAL_KEYS};
+use crate::storage::key::is_of_clients;
 use crate::storage::snapshot::merge_digests;
 use crate::storage::{Digest, DigestList, SnapshotReader, SourceState, data_dir};
 
@@ -60,7 +61,7 @@ impl HandCopy {
                 // Some entries of `core/` are plain text.
                 is_same_cluster |=
                     !name.starts_with("core/") || [KEYRING, UNSEAL_KEYS, CLUSTER].contains(&key);
-            } else if !is_of_clients(name) || in_files.is_some_and(|it| it.bytes == 0) {
+            } else if !is_of_clients(key) || in_files.is_some_and(|it| it.bytes == 0) {
             } else if in_store.is_none() {
                 found.lacking += 1;
                 found.lacks_secrets |=
@@ -109,14 +110,6 @@ impl fmt::Display for HandCopy {
         )?;
         write!(f, ", has other values in {differing}, and has {added} more")
     }
-}
-
-/// False for what servers write by themselves. The tables have another form on each storage.
-fn is_of_clients(name: &str) -> bool {
-    let of_servers = ["core/", "audit/", "sys/counters/"];
-    let is_builtin = ["sys/policy/response-wrapping", "sys/policy/control-group"].contains(&name);
-    name.starts_with("core/namespaces/")
-        || !is_builtin && !of_servers.iter().any(|it| name.starts_with(it))
 }
 
 /// Lists the entries of a snapshot with the digests that their files would have.

@@ -16,16 +16,15 @@ use super::internal::{Context, Result, blocking};
 use super::sealed_source::CLUSTER;
 use super::{CLUSTER_SNAPSHOT, MEMBER_STORES};
 use crate::files::{EARLIER_RUNS, remove_file};
-use crate::storage::barrier::offline::split_namespace;
+use crate::storage::key::is_of_clients;
 use crate::storage::snapshot::merge_digests;
 use crate::storage::{Digest, DigestList, SnapshotReader, StorageError};
 
 /// The starts of the names of files that no command removes.
 const LASTING: [&str; 3] = ["given-up-", "kept-", "other-cluster-"];
 /// The ends of the keys that a server writes outside `core/` and `sys/token/` when it is initialised.
-const INITIAL: [&str; 6] = [
+const INITIAL: [&str; 5] = [
     "sys/policy/default",
-    "sys/policy/response-wrapping",
     "/casesensitivity",
     "/oidc_provider/assignment/allow_all",
     "/oidc_provider/provider/default",
@@ -37,12 +36,6 @@ const INITIAL: [&str; 6] = [
 pub(crate) struct CopyContents {
     pub(crate) entries: DigestList,
     pub(crate) index: u64,
-}
-
-/// True for an entry that a request of a client may have written.
-pub(crate) fn is_of_clients(key: &str) -> bool {
-    let key = split_namespace(key).1;
-    !key.starts_with("core/") && !key.starts_with("sys/counters/")
 }
 
 impl CopyContents {

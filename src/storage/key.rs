@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use super::barrier::offline::split_namespace;
 use super::error::{DataFileProblem, Result, StorageError};
 
 /// The longest key, in bytes, that Raft storage accepts (`MaxKeySize` of bbolt).
@@ -29,10 +30,7 @@ pub const TEMP_SUFFIX: &str = ".temp";
 
 /// True for an entry without which a server loses its keys, its mounts or all tokens.
 pub(crate) fn is_vital(key: &str) -> bool {
-    let child = key.strip_prefix("namespaces/");
-    let name = child
-        .and_then(|it| it.split_once('/'))
-        .map_or(key, |it| it.1);
+    let name = split_namespace(key).1;
     let of_process = [
         "core/leader/",
         "core/lock",
@@ -41,6 +39,17 @@ pub(crate) fn is_vital(key: &str) -> bool {
     ];
     let is_of_core = name.starts_with("core/") && !of_process.iter().any(|it| name.starts_with(it));
     (is_of_core || name == "sys/token/salt") && !name.ends_with(TEMP_SUFFIX)
+}
+
+/// True for an entry that a request of a client may have written.
+///
+/// Servers write the others by themselves, and the tables have another form on each storage.
+pub(crate) fn is_of_clients(key: &str) -> bool {
+    let name = split_namespace(key).1;
+    let of_servers = ["core/", "audit/", "sys/counters/"];
+    let is_builtin = ["sys/policy/response-wrapping", "sys/policy/control-group"].contains(&name);
+    name.starts_with("core/namespaces/")
+        || !is_builtin && !of_servers.iter().any(|it| name.starts_with(it))
 }
 
 /// Returns the key of a file, given its path relative to the data directory.
@@ -103,6 +112,17 @@ mod tests {
         assert_eq!(key("_x/__y").unwrap(), "_x/_y");
         assert_eq!(key("core/audit.log"), None);
         assert_eq!(key_to_path("top").unwrap(), "_top");
+    }
+
+    #[test]
+    fn what_a_server_writes_by_itself_is_no_write_of_a_client() {
+        for namespace in ["", "namespaces/n/"] {
+            let of_clients = |name| is_of_clients(&format!("{namespace}{name}"));
+            let written = ["logical/m/a", "sys/token/id/h1", "core/namespaces/c"];
+            assert!(written.into_iter().all(of_clients));
+            let own = ["core/lock", "audit/d/salt", "sys/policy/response-wrapping"];
+            assert!(!own.into_iter().any(of_clients));
+        }
     }
 
     #[test]

@@ -186,7 +186,7 @@ impl Classifier<'_> {
             self.found.new.push(key.to_owned());
         } else if is_of_token(key) || starts_with_any(key, &self.options.cubbyholes) {
             self.gone.push(key.to_owned());
-        } else if self.is_of_clients(key) {
+        } else if self.may_be_written(key) {
             self.found.deleted.push(key.to_owned());
         } else {
             self.found.missing.push(key.to_owned());
@@ -257,7 +257,7 @@ impl Classifier<'_> {
             || local_key(key).starts_with(LOCKED_USERS)
     }
 
-    fn is_of_clients(&self, key: &str) -> bool {
+    fn may_be_written(&self, key: &str) -> bool {
         let mut written = ["logical/", "auth/", "sys/policy/"].iter();
         self.options.served && written.any(|prefix| local_key(key).starts_with(prefix))
     }
@@ -272,7 +272,7 @@ impl Classifier<'_> {
             || starts_with_any(key, &self.options.volatile_prefixes);
         let class = if is_volatile {
             &mut self.found.volatile
-        } else if self.is_of_clients(key) {
+        } else if self.may_be_written(key) {
             &mut self.found.written
         } else {
             return self.found.unexplained.push(key.to_owned());

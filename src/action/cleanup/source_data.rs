@@ -10,9 +10,8 @@ use super::find_service_obstacle;
 use crate::action::prelude::*;
 use crate::action::support::run_files::SealedCopyFiles;
 use crate::action::support::source::read_manifest;
-use crate::context::last_copy::is_of_clients;
 use crate::platform::{PEBBLEDB_LOCK, is_pebbledb_file};
-use crate::storage::key::{TEMP_SUFFIX, key_to_path, path_to_key, split};
+use crate::storage::key::{TEMP_SUFFIX, is_of_clients, key_to_path, path_to_key, split};
 use crate::storage::{Digest, DigestList, SourceState};
 
 /// Removes the files as they were sealed.

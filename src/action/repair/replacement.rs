@@ -11,11 +11,12 @@ use crate::action::support::run_files::convert_options;
 use crate::action::support::seal_opening::open_with_seal;
 use crate::check::{SnapshotFile, check_replacement};
 use crate::storage::barrier::contents::SnapshotContents;
-use crate::storage::barrier::offline::{EntryEdits, split_namespace};
+use crate::storage::barrier::offline::EntryEdits;
 use crate::storage::barrier::{Barrier, KEYRING, ROOT_KEY, SHAMIR_KEY, UNSEAL_KEYS};
 use crate::storage::changes::{Changes, MountPaths};
 use crate::storage::convert::edit_snapshot;
 use crate::storage::input::FoundSnapshot;
+use crate::storage::key::is_of_clients;
 use crate::storage::{AUDIT_TABLES, SnapshotDigests, SnapshotReader, SourceState};
 
 /// The entries that bind the data to its shares and its seal.
@@ -138,11 +139,6 @@ fn compare(files: &[PathBuf; 2], mounts: &MountPaths) -> Result<Changes> {
     let [older, newer] = files
         .each_ref()
         .map(|it| SnapshotReader::open(it).map(SnapshotDigests));
-    let is_of_clients = |key: &str| {
-        !["core/", "sys/counters/"]
-            .iter()
-            .any(|it| split_namespace(key).1.starts_with(it))
-    };
     Ok(Changes::find(
         &mut older?,
         &mut newer?,

@@ -8,9 +8,10 @@ use tokio::time::timeout;
 use super::parity::exact::choose_compared;
 use super::run_files::SealedCopyFiles;
 use crate::action::prelude::*;
-use crate::context::last_copy::{CopyContents, is_of_clients};
+use crate::context::last_copy::CopyContents;
 use crate::storage::DigestList;
 use crate::storage::barrier::offline::is_of_mount_table;
+use crate::storage::key::is_of_clients;
 
 /// Time to read the store of a follower, whose node may be dead while clients wait.
 const FOLLOWER_LIMIT: Duration = Duration::from_secs(15);

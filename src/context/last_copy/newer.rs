@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 
 use super::{
-    CopyContents, Descent, Remaining, find_run_in, is_of_clients, list_lasting_files,
-    list_run_directories, name_run_snapshots,
+    CopyContents, Descent, Remaining, find_run_in, list_lasting_files, list_run_directories,
+    name_run_snapshots,
 };
 use crate::context::internal::{Context, Result, blocking};
 use crate::context::{GivenUpFiles, KnownBackup, ensure};
 use crate::files::rename;
 use crate::storage::SnapshotReader;
+use crate::storage::key::is_of_clients;
 
 /// How the directories begin whose stores a rollback has left behind, with the operator's consent.
 const ROLLED_BACK: &str = "raft-aside-rolled-back-";

@@ -2,8 +2,9 @@
 
 use uuid::Uuid;
 
-use super::{CopyContents, is_of_clients};
+use super::CopyContents;
 use crate::context::internal::Result;
+use crate::storage::key::is_of_clients;
 
 /// How today's data is related to a copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

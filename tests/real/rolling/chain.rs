@@ -225,8 +225,7 @@ fn full_copies_of_a_lost_cluster_outlast_its_restore_and_each_cleanup() {
     fs::remove_dir_all(&data).unwrap();
     fs::create_dir(&data).unwrap();
     restart(&target, "openbao-0").unwrap();
-    // The upgrade has saved a later snapshot too.
-    let flags = ["--voters=1", "--lose-writes", &keys];
+    let flags = ["--voters=1", &keys];
     let restore = |name: &str, more: &[&str]| {
         run(
             &target,
