@@ -118,11 +118,15 @@ impl DataSummary {
         let describe = |reason, what: &str| {
             let skipped = self.skipped.first.iter();
             let found = skipped.filter(|it| it.reason == reason && !it.key.ends_with(TEMP_SUFFIX));
-            let names: Vec<&str> = found.take(10).map(|it| it.key.as_str()).collect();
-            let more = match self.skipped.total - names.len() as u64 {
-                more if names.len() == 10 && more > 0 => format!(", and {more} more"),
-                _ => String::new(),
+            let mut names: Vec<&str> = found.map(|it| it.key.as_str()).collect();
+            // The list is cut across all reasons, so it gives no count for one.
+            let is_cut = self.skipped.total > self.skipped.first.len() as u64;
+            let more = match names.len().saturating_sub(10) {
+                _ if is_cut => ", and perhaps more".to_owned(),
+                0 => String::new(),
+                more => format!(", and {more} more"),
             };
+            names.truncate(10);
             (!names.is_empty()).then(|| format!("left out {what}: {}{more}", names.join(", ")))
         };
         let parts = [
