@@ -519,7 +519,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__check)
-            opts="-n -q -v -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --source --vault --skip-entries --from-snapshot --cluster-id --cluster-dir --keys-file --keys-command --keys-fd --ask-keys --json --quiet --verbose --repo --help"
+            opts="-n -q -v -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --source --vault --skip-entries --from-snapshot --cluster-id --cluster-dir --keys-file --keys-command --keys-fd --ask-keys --json --quiet --verbose --repo --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -595,6 +595,10 @@ _baoctl() {
                     ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --accept)
+                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
                     return 0
                     ;;
                 --vault)
@@ -1403,7 +1407,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__join)
-            opts="-n -y -q -v -h --certificate --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --certificate --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1483,6 +1487,10 @@ _baoctl() {
                     ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --accept)
+                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
                     return 0
                     ;;
                 --from)
@@ -1653,7 +1661,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__migrate__subcmd__raft)
-            opts="-n -y -q -v -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --accept-single-backup --lose-writes-of --source --take-services --repo --cluster-dir --from-snapshot --cluster-id --lose-data --sops-file --help"
+            opts="-n -y -q -v -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --accept-single-backup --lose-writes-of --source --take-services --repo --cluster-dir --from-snapshot --cluster-id --lose-data --sops-file --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1731,6 +1739,10 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --accept)
+                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
+                    return 0
+                    ;;
                 --from)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -1795,7 +1807,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__migrate__subcmd__seal)
-            opts="-n -y -q -v -h --seal --seal-secret --seal-stanza --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
+            opts="-n -y -q -v -h --seal --seal-secret --seal-stanza --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1885,6 +1897,10 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --accept)
+                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
+                    return 0
+                    ;;
                 --from)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -1929,7 +1945,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__migrate__subcmd__vault)
-            opts="-n -y -q -v -h --vault --take-services --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --vault --take-services --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2011,6 +2027,10 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --accept)
+                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
+                    return 0
+                    ;;
                 --from)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -2047,7 +2067,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__rehearse)
-            opts="-q -v -h --entries --large --namespaces --shares --threshold --seal --source --data-dir --from-snapshot --cluster-id --keys-file --keys-command --keys-fd --ask-keys --runbook --voters --standby-reads --consistent-reads --lose-audit --work-dir --bao --keep --discard --source-only --from --until --max-outage --no-rollback --json --quiet --verbose --help"
+            opts="-q -v -h --entries --large --namespaces --shares --threshold --seal --source --data-dir --from-snapshot --cluster-id --keys-file --keys-command --keys-fd --ask-keys --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --work-dir --bao --keep --discard --source-only --from --until --max-outage --no-rollback --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2105,6 +2125,10 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --accept)
+                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
+                    return 0
+                    ;;
                 --work-dir)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -2133,7 +2157,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__repair)
-            opts="-n -y -q -v -h --certificate --gone --from-backup --lose-writes --lose-entries --token-out --only-unseal --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --certificate --gone --from-backup --lose-writes --lose-entries --token-out --only-unseal --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2225,6 +2249,10 @@ _baoctl() {
                     ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --accept)
+                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
                     return 0
                     ;;
                 --from)
@@ -2353,7 +2381,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__reseed)
-            opts="-n -y -q -v -h --lose-data --sops-file --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --lose-data --sops-file --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2435,6 +2463,10 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --accept)
+                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
+                    return 0
+                    ;;
                 --from)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
@@ -2471,7 +2503,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__restore)
-            opts="-n -y -q -v -h --from-directory --cluster-id --overwrite --gone --follow --certificate --lose-entries --lose-writes --token-out --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --from-directory --cluster-id --overwrite --gone --follow --certificate --lose-entries --lose-writes --token-out --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2571,6 +2603,10 @@ _baoctl() {
                     ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --accept)
+                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
                     return 0
                     ;;
                 --from)
@@ -2833,7 +2869,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__rotate__subcmd__keys)
-            opts="-n -y -q -v -h --key-shares --shares --key-threshold --threshold --out --encrypt-to --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
+            opts="-n -y -q -v -h --key-shares --shares --key-threshold --threshold --out --encrypt-to --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2933,6 +2969,10 @@ _baoctl() {
                     ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --accept)
+                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
                     return 0
                     ;;
                 --from)
@@ -3133,7 +3173,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__scale)
-            opts="-n -y -q -v -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
+            opts="-n -y -q -v -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3209,6 +3249,10 @@ _baoctl() {
                     ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --accept)
+                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
                     return 0
                     ;;
                 --from)
@@ -3655,7 +3699,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__upgrade)
-            opts="-n -y -q -v -h --to --image --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
+            opts="-n -y -q -v -h --to --image --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3739,6 +3783,10 @@ _baoctl() {
                     ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --accept)
+                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
                     return 0
                     ;;
                 --from)

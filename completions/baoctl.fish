@@ -76,6 +76,10 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l work-dir -d 'Dir
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
+host-seal-reboot\t''
+server-plugins\t''
+server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l vault -l source -d 'Check the move of this other release to the target' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l from-snapshot -d 'Use this Raft snapshot instead of a server\'s data, in any form that `restore` takes' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l cluster-id -d 'Id of the cluster that the snapshot must come from, as `bao status` shows it' -r
@@ -146,6 +150,10 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l work-dir 
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
+host-seal-reboot\t''
+server-plugins\t''
+server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -200,6 +208,10 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l work-dir
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
+host-seal-reboot\t''
+server-plugins\t''
+server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -243,6 +255,10 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l work-dir -d 'Dire
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
+host-seal-reboot\t''
+server-plugins\t''
+server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -290,6 +306,10 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l work-dir -d 'D
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
+host-seal-reboot\t''
+server-plugins\t''
+server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -335,6 +355,10 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l work-dir -d 'Di
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
+host-seal-reboot\t''
+server-plugins\t''
+server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -646,6 +670,10 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l work-dir -d 'Dir
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
+host-seal-reboot\t''
+server-plugins\t''
+server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -692,6 +720,10 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l work-dir 
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
+host-seal-reboot\t''
+server-plugins\t''
+server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -739,6 +771,10 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l work-dir -
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
+host-seal-reboot\t''
+server-plugins\t''
+server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -784,6 +820,10 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l work-dir -d 'D
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
+host-seal-reboot\t''
+server-plugins\t''
+server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -831,6 +871,10 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l work-dir -d 'Di
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
+host-seal-reboot\t''
+server-plugins\t''
+server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -867,6 +911,10 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keys-command 
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l voters -d 'Members of the cluster afterwards' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
+host-seal-reboot\t''
+server-plugins\t''
+server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l work-dir -d 'Directory for the servers and the run\'s files' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l bao -d 'The `bao` program' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l from -d 'First step to run, if those before it are done' -r

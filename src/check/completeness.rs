@@ -43,7 +43,8 @@ pub(super) struct Inventory {
     core: BTreeSet<String>,
     /// The number of entries below each prefix of a mount, such as `logical/UUID/`.
     prefixes: BTreeMap<String, u64>,
-    has_audit_salt: bool,
+    /// True if an audit device has logged a request.
+    pub(super) has_audit_salt: bool,
 }
 
 impl Inventory {

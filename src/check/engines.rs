@@ -11,9 +11,9 @@ use serde_json::Value;
 use super::Findings;
 use super::origin::Origin;
 use crate::bao::{Mount, Node};
-use crate::context::internal::Result;
+use crate::context::internal::{Context, Result};
 use crate::context::{Configuration, MountedPlugin, Namespaces, UNSEAL_NAMESPACE, name_all};
-use crate::model::{StorageKind, parse_version, quote};
+use crate::model::{Finding, StorageKind, parse_version, quote};
 use crate::storage::barrier::contents::PluginUse;
 
 /// One of the two kinds of plugin that a mount table names.
@@ -127,19 +127,26 @@ pub(super) fn find_removed(configuration: &Configuration) -> Vec<String> {
     removed
 }
 
-/// Checks the engines of data for an empty release. Refuses those that its version has removed.
+/// Checks the engines of data for an empty release: their clients are served today.
 ///
-/// A write to such a mount can end every standby.
+/// A write to a mount whose engine that version has removed can end every standby.
 pub(super) fn check_target_engines(
+    ctx: &Context,
     findings: &mut Findings,
     version: &str,
     configuration: &Configuration,
 ) {
     let removed = find_removed(configuration);
-    if removed.is_empty() || StorageKind::File.is_served_by(version) {
-        return check_engines(findings, version, configuration);
+    let has_removed = StorageKind::File.is_served_by(version);
+    if !removed.is_empty() && !has_removed {
+        return refuse_removed(findings, version, &removed);
     }
-    refuse_removed(findings, version, &removed);
+    let missing = find_missing(configuration, has_removed);
+    if missing.is_empty() {
+        return warn_of_missing(findings, version, &missing);
+    }
+    let risk = describe_missing("server-plugins", version, &missing);
+    findings.add(super::risks::weigh_risk(ctx, risk));
 }
 
 /// Checks the mounts of a snapshot for a server of this version.
@@ -276,10 +283,14 @@ fn warn_of_missing(findings: &mut Findings, version: &str, missing: &[String]) {
         let found = format!("OpenBao {version} has every engine and auth method");
         return findings.pass(id, found);
     }
+    findings.add(describe_missing(id, version, missing));
+}
+
+fn describe_missing(id: &str, version: &str, missing: &[String]) -> Finding {
     let why = format!("not built into OpenBao {version}: {}", missing.join(", "));
     let hint = "their data is kept, but their clients get a 404 until each member has the plugin and it is registered: \
          github.com/openbao/openbao-plugins";
-    findings.warn(id, why, hint);
+    Finding::warn(id, why, hint)
 }
 
 #[cfg(test)]

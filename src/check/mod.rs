@@ -28,6 +28,7 @@ mod repair;
 mod repository;
 mod request;
 mod restored_audit;
+mod risks;
 mod seal;
 mod server;
 mod snapshot;
@@ -60,6 +61,7 @@ pub use released::{
     run_checks, split_source_reconcilers, wanted_release,
 };
 pub(crate) use repository::{list_key_writers, plan_repository, read_live, wanted_update};
+pub(crate) use risks::RISKS;
 pub(crate) use snapshot_contents::DECRYPTS;
 pub(crate) use snapshot_file::SnapshotFile;
 pub(crate) use snapshot_keys::{KEYS_SNAPSHOT, RETIRED_KEY, SealedSums, open_keyring_of};
@@ -326,14 +328,12 @@ pub(crate) fn is_for_consent(finding: &Finding) -> bool {
         unused_stores::OTHER_STORE,
         completeness::EMPTY_FILES,
         completeness::UNOWNED,
-        external::REGISTRATION,
         "cluster-owner",
-        "keys-out",
         "host-seal-file",
         DECRYPTS,
         snapshot_token::SNAPSHOT_TOKEN,
     ];
-    finding.is_hazard() || harms.contains(&&*finding.id)
+    finding.is_hazard() || harms.iter().chain(&RISKS).any(|it| *it == finding.id)
 }
 
 /// Counts passed checks and warnings, where none failed.

@@ -32,20 +32,8 @@ pub(super) fn check_restored_audit(
         return true;
     }
     if release.audit.is_empty() {
-        let why = format!("{found}, but the release declares none");
-        // A rehearsal must not write to the real targets, and an overwrite keeps today's set-up.
-        let is_expected = ctx.platform.target().platform == "local" || ctx.is_overwrite();
-        if is_expected || ctx.arguments.loses_audit {
-            let hint = "they are not restored, so the new cluster audits nothing";
-            findings.warn(ID, why, hint);
-        } else {
-            let stanzas = devices.iter().map(format_stanza).join(" ");
-            let hint = format!(
-                "nothing would be audited any more. Declare them in its configuration, with targets that \
-                 each member can write: {stanzas}. Or give auditing up with --lose-audit"
-            );
-            findings.fail(ID, why, hint);
-        }
+        let stanzas = devices.iter().map(format_stanza).join(" ");
+        refuse_unaudited(ctx, findings, &found, &stanzas);
     } else if of_vault {
         let found =
             format!("{found} of the Vault; the release's stanzas take their place: {declared}");
@@ -56,6 +44,37 @@ pub(super) fn check_restored_audit(
         findings.fail(ID, why, AUDIT_HINT);
     }
     false
+}
+
+/// Checks data that only its seal opens. Returns true if the new cluster keeps its table of devices.
+///
+/// The table is encrypted, but the key of a device's salt shows that it has logged.
+pub(super) fn check_sealed_audit(
+    ctx: &Context,
+    findings: &mut Findings,
+    has_salt: bool,
+    release: &Release,
+) -> bool {
+    if release.audit.is_empty() && has_salt {
+        let stanzas = "the `audit` stanzas of the cluster that saved the snapshot";
+        refuse_unaudited(ctx, findings, "the data has been audited", stanzas);
+    }
+    !release.audit.is_empty()
+}
+
+/// Refuses a release without a stanza, unless the operator gives auditing up.
+fn refuse_unaudited(ctx: &Context, findings: &mut Findings, found: &str, stanzas: &str) {
+    let why = format!("{found}, but the release declares no audit device");
+    // A rehearsal must not write to the real targets.
+    if ctx.platform.target().is_local() || ctx.arguments.loses_audit {
+        let hint = "the devices are not restored, so the new cluster audits nothing";
+        return findings.warn(ID, why, hint);
+    }
+    let hint = format!(
+        "nothing would be audited any more. Declare the devices in its configuration, with targets that \
+         each member can write: {stanzas}. Or give auditing up with --lose-audit"
+    );
+    findings.fail(ID, why, hint);
 }
 
 fn format_stanza((path, device): (&String, &AuditDevice)) -> String {

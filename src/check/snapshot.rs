@@ -8,7 +8,7 @@ use serde_json::json;
 use super::Findings;
 use super::keys::{check_shares, check_unseal_secret};
 use super::origin::{OLD_SEAL, Version};
-use super::restored_audit::check_restored_audit;
+use super::restored_audit::{self, check_restored_audit, check_sealed_audit};
 use super::snapshot_file::{REQUIRED, SnapshotFile};
 use super::snapshot_keys::{OpenSnapshot, SealedSums};
 use crate::bao::{AuditDevice, SealStatus};
@@ -96,7 +96,9 @@ pub(super) async fn check(
         // The trial compares the id, or finds it.
         let found = ctx.find::<Source>().map(|it| it.cluster_id);
         let known = found.or(from.cluster_id.clone());
-        (known.unwrap_or_default(), !release.audit.is_empty())
+        let has_salt = snapshot.statistics.inventory.has_audit_salt;
+        let audited = check_sealed_audit(ctx, findings, has_salt, &release);
+        (known.unwrap_or_default(), audited)
     };
     check_target(ctx, findings, &cluster_id).await?;
     Box::pin(super::snapshot_target::check_newer_copies(
@@ -329,7 +331,7 @@ impl SnapshotFile {
     ) -> bool {
         let devices = self.read_audit(barrier);
         let hint = "baoctl cannot compare its audit devices with the release: use another snapshot";
-        let devices = findings.accept("snapshot-audit", devices, hint);
+        let devices = findings.accept(restored_audit::ID, devices, hint);
         let of_vault = self.statistics.origin.is_vault();
         devices.is_some_and(|it| check_restored_audit(ctx, findings, &it, release, of_vault))
     }

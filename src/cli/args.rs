@@ -10,7 +10,7 @@ use super::interview::{KeysNeed, ask_keys};
 use super::keys::KeysArgs;
 use super::reads::WantedCluster;
 use crate::attach::{self, Host, Viewer};
-use crate::context::{JOIN_CLUSTER, RepositorySource, SnapshotSource, Source};
+use crate::context::{JOIN_CLUSTER, RepositorySource, RunArguments, SnapshotSource, Source};
 use crate::engine::{ExecutionPlan, StepRange, fact};
 use crate::gitops;
 use crate::operation::RunKind;
@@ -158,10 +158,23 @@ pub struct RunbookArgs {
     pub(super) consistent_reads: bool,
     /// Move or restore the data although the release declares no audit device, and the source has some
     #[arg(long)]
-    pub(super) lose_audit: bool,
+    lose_audit: bool,
+    /// Continue although this check fails. Its message says what you must then do yourself
+    #[arg(long, value_name = "CHECK", value_delimiter = ',', value_parser = crate::check::RISKS, hide_possible_values = true)]
+    accept: Vec<String>,
 }
 
 impl RunbookArgs {
+    /// Adds the flags that give something up to the arguments of a run.
+    pub(super) fn add_to(&self, arguments: RunArguments) -> RunArguments {
+        RunArguments {
+            allows_standby_reads: self.standby_reads,
+            loses_audit: self.lose_audit,
+            accepted: self.accept.clone(),
+            ..arguments
+        }
+    }
+
     /// Returns the cluster that this runbook makes with these flags.
     pub(super) fn describe_cluster(&self, loaded: &Loaded) -> WantedCluster {
         let plan = ExecutionPlan::new(&loaded.runbook);

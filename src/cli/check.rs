@@ -8,7 +8,7 @@ use super::reads::{choose_reads, keep_reads};
 use super::target::TargetArgs;
 use crate::check::{AddressTest, HealthCheck};
 use crate::context::internal::Context;
-use crate::context::{DataOrigin, Keys};
+use crate::context::{DataOrigin, Keys, RunArguments};
 use crate::engine::{ExecutionPlan, StepRange};
 use crate::event::{Event, Fanout, Level};
 use crate::journal::Armed;
@@ -22,7 +22,7 @@ use crate::{check, context};
 
 /// Run the preflight checks, or check the health of a cluster on Raft
 ///
-/// It changes nothing. For a cluster on Raft, the first line says whether clients are served. It is healthy if no check fails and each entry decrypts, which takes a token and the shares; with --runbook it gets the checks of that runbook instead.
+/// It changes no server and no data. For a cluster on Raft, the first line says whether clients are served. It is healthy if no check fails and each entry decrypts, which takes a token and the shares, or with auto-unseal a scratch server. With --runbook it gets the checks of that runbook instead.
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("repo", |it| it.help("Checkout of the Git repository that Flux or Argo CD reads, to compare it with the release")))]
 #[command(after_help = "\
@@ -106,11 +106,9 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         ))
         .await;
     }
-    let loss = args
-        .runbook
-        .lose_audit
-        .then(|| (context::LOSE_AUDIT.to_owned(), "yes".to_owned()));
-    session.target.inputs.extend(loss);
+    let inputs = &mut session.target.inputs;
+    let arguments = args.runbook.add_to(RunArguments::read(inputs));
+    arguments.write(inputs);
     let wanted = args.runbook.describe_cluster(&runbook);
     Box::pin(choose_reads(&mut session.target, &chain, wanted)).await?;
     let all = StepRange::default();

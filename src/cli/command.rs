@@ -59,6 +59,15 @@ Documentation: `baoctl docs` lists the guides, and `man baoctl` has the commands
 /// The commands that change a cluster on Raft as it is.
 pub(super) const ON_RAFT: [&str; 4] = ["repair", "migrate-seal", "rotate-keys", "upgrade"];
 
+/// The commands with a check that `--accept` names.
+const ACCEPTING: [&str; 5] = [
+    "check",
+    "migrate-raft",
+    "migrate-vault",
+    "migrate-seal",
+    "rotate-keys",
+];
+
 /// True for a flag that a command shares with others and has no use for.
 fn is_useless(command: &str, flag: &str) -> bool {
     let reach = Syntax::find(command).map(|it| it.reach);
@@ -66,6 +75,7 @@ fn is_useless(command: &str, flag: &str) -> bool {
         "max_outage" | "voters" | "values" if ON_RAFT.contains(&command) => true,
         "standby_reads" => ON_RAFT.contains(&command) && command != "upgrade",
         "lose_audit" => !["check", "migrate-raft", "migrate-vault", "restore"].contains(&command),
+        "accept" => !ACCEPTING.contains(&command),
         "host" => reach != Some(Reach::Hosts),
         "unit" | "container" => reach == Some(Reach::NoHost),
         "platform" => ["join", "migrate-vault", "land"].contains(&command),

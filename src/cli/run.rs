@@ -109,7 +109,7 @@ impl StartArgs {
 
     /// Starts a run with options that depend on the target.
     pub(super) async fn start_with(
-        mut self,
+        self,
         kind: RunKind,
         own: impl FnOnce(&OpenTarget) -> Result<RunOptions>,
     ) -> Result<Exit> {
@@ -134,9 +134,8 @@ impl StartArgs {
             keep_target_inputs(&mut target.inputs);
         }
         let has_own_flags = self.arguments != RunArguments::default();
-        self.arguments.allows_standby_reads = self.runbook.standby_reads;
-        self.arguments.loses_audit = self.runbook.lose_audit;
-        self.arguments.write(&mut target.inputs);
+        let arguments = self.runbook.add_to(self.arguments);
+        arguments.write(&mut target.inputs);
         let mut runbook = self.runbook.choose_route(runbook, &target, &range).await?;
         let mut own = own(&target)?;
         own.range = range;

@@ -22,6 +22,8 @@ pub(crate) const LOSE_ENTRIES: &str = "lose-entries";
 pub(crate) const LOSE_WRITES_OF: &str = "lose-writes-of";
 /// The input of `--lose-audit`.
 pub(crate) const LOSE_AUDIT: &str = "lose-audit";
+/// The input with the checks of `--accept`, separated by commas.
+pub(crate) const ACCEPT: &str = "accept";
 /// The input with the file of `--token-out`.
 pub(crate) const TOKEN_OUT: &str = "token-out";
 /// The input of `restore --overwrite`.
@@ -45,6 +47,8 @@ pub(crate) struct RunArguments {
     pub(crate) loses_entries: bool,
     /// True if the operator gives up the audit devices of the source.
     pub(crate) loses_audit: bool,
+    /// The checks whose harm the operator accepts.
+    pub(crate) accepted: Vec<String>,
     /// True if the operator lets standbys answer reads with old values.
     pub(crate) allows_standby_reads: bool,
     /// The storage whose writes do not count, if a data directory and its copy differ.
@@ -89,13 +93,17 @@ pub(crate) struct WaitingRun {
 impl RunArguments {
     /// Reads them from the inputs of a run.
     pub(crate) fn read(inputs: &BTreeMap<String, String>) -> Self {
-        let gone = inputs.get(GONE).into_iter().flat_map(|it| it.split(','));
+        let list = |name: &str| {
+            let all = inputs.get(name).into_iter().flat_map(|it| it.split(','));
+            all.map(str::to_owned).collect()
+        };
         let history = inputs
             .get(HISTORY)
             .and_then(|it| serde_json::from_str(it).ok());
         Self {
             image: inputs.get(IMAGE).cloned(),
-            gone: gone.map(str::to_owned).collect(),
+            gone: list(GONE),
+            accepted: list(ACCEPT),
             backup: inputs.get(FROM_BACKUP).map(PathBuf::from),
             loses_writes: inputs.contains_key(LOSE_WRITES),
             loses_entries: inputs.contains_key(LOSE_ENTRIES),
@@ -122,6 +130,7 @@ impl RunArguments {
     pub(crate) fn write(self, inputs: &mut BTreeMap<String, String>) {
         let has_history = self.history != RunHistory::default();
         let yes = |is_given: bool| is_given.then(|| "yes".to_owned());
+        let list = |all: &[String]| (!all.is_empty()).then(|| all.join(","));
         for (name, value) in [
             (IMAGE, self.image),
             (LOSE_WRITES_OF, self.given_up_storage),
@@ -130,7 +139,8 @@ impl RunArguments {
                 SCHEDULE,
                 self.schedule.map(|it| serde_json::json!(it).to_string()),
             ),
-            (GONE, (!self.gone.is_empty()).then(|| self.gone.join(","))),
+            (GONE, list(&self.gone)),
+            (ACCEPT, list(&self.accepted)),
             (FROM_BACKUP, self.backup.map(|it| it.display().to_string())),
             (TOKEN_OUT, self.token_out.map(|it| it.display().to_string())),
             (LOSE_WRITES, yes(self.loses_writes)),

@@ -42,8 +42,8 @@ mod unseals;
 
 pub(crate) use addresses::{TestedAddresses, UsedAddresses};
 pub(crate) use arguments::{
-    FROM_BACKUP, GONE, IMAGE, LOSE_AUDIT, LOSE_ENTRIES, LOSE_WRITES, LOSE_WRITES_OF, OVERWRITE,
-    RunArguments, RunHistory, TOKEN_OUT, WaitingRun,
+    ACCEPT, FROM_BACKUP, GONE, IMAGE, LOSE_AUDIT, LOSE_ENTRIES, LOSE_WRITES, LOSE_WRITES_OF,
+    OVERWRITE, RunArguments, RunHistory, TOKEN_OUT, WaitingRun,
 };
 pub(crate) use auto_seal::{AutoSeal, AwaitedPromotion};
 pub(crate) use backups::{BACKUP_SNAPSHOT, KnownBackup, MEMBER_STORES, RETURN_POINT};

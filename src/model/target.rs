@@ -22,6 +22,11 @@ pub struct Target {
 }
 
 impl Target {
+    /// True for the servers of a rehearsal.
+    pub(crate) fn is_local(&self) -> bool {
+        self.platform == "local"
+    }
+
     /// True if both are the same target. Another machine may name the same context differently.
     pub fn is_same(&self, other: &Self) -> bool {
         let cluster = self.platform == "kubernetes";

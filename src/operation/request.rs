@@ -22,7 +22,8 @@ pub(super) fn list_leftovers(state: &State) -> Vec<String> {
     let mut leftovers = fact::<RestartFindings>(state).unwrap_or_default().to_do;
     // A run with `--yes` shows these warnings only at its start.
     let checks = fact::<Checks>(state).into_iter().flat_map(|it| it.0);
-    let losses = checks.filter(|it| ["keys-out", "host-seal-file"].contains(&&*it.id));
+    let losses =
+        checks.filter(|it| ["keys-out", "host-seal-file", "host-seal-reboot"].contains(&&*it.id));
     leftovers.extend(losses.map(|it| format!("to do: {}: {}", it.message, it.hint)));
     if matches!(&cluster.request, Request::Seal(seal, _) if seal.kind == "static") {
         let why = "without it nothing opens the data or its snapshots";

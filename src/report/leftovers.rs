@@ -160,6 +160,12 @@ pub(super) fn find_commit(state: &State) -> Option<&str> {
     )
 }
 
+/// Returns the task of a run whose source took writes that the new cluster lacks.
+pub(crate) fn find_missed_writes(state: &State) -> Option<String> {
+    let mut summaries = state.results_of("replace-source").map(|it| &it.summary);
+    summaries.find(|it| it.starts_with(TASK)).cloned()
+}
+
 /// Lists the leftovers and manual steps of a run that was not rolled back.
 fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
     // Manual steps from before the outage are done.
@@ -180,9 +186,7 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
         .filter_map(|step| step.instruction(platform))
         .map(|instruction| format!("to do: {instruction}"));
     // Writes that the new cluster lacks come first.
-    let replaced = state.results_of("replace-source");
-    let missed = replaced.map(|it| it.summary.clone());
-    let missed = missed.filter(|it| it.starts_with(TASK));
+    let missed = find_missed_writes(state).into_iter();
     let mut leftovers: Vec<String> = missed.chain(manual).collect();
     let has_landed = state.results_of(RETURN_TO_SOURCE).next().is_some();
     let branch = committed.filter(|it| *it != IN_REPOSITORY && !has_landed);

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
+pub(crate) use leftovers::find_missed_writes;
 pub use leftovers::{describe_cleanup, describe_rollback};
 pub use summary::summarize;
 

@@ -71,7 +71,10 @@ impl RunSession {
         let had_cluster = own.is_some_and(ChainRun::has_finished);
         let earlier_copies = self.plan_earlier_copies().filter(|_| had_cluster);
         let last_move = chain.runs.iter().rfind(|it| it.replaces_data());
+        let is_current = !(is_superseded || is_rolled_back && profile.replaces_data());
+        let keeps_data = !is_current || matches!(profile.old_data, OldData::Absent | OldData::Kept);
         let snapshot = KeepSnapshot {
+            removes_source: !keeps_data,
             later_keys: later_keys.map(|it| Arc::new(it.state.clone())),
             had_cluster,
             data_since: last_move.and_then(|it| it.state.started_at()).map(|it| {
@@ -81,8 +84,6 @@ impl RunSession {
             fresh_since: self.cleanup.all_since,
             ..KeepSnapshot::default()
         };
-        let is_current = !(is_superseded || is_rolled_back && profile.replaces_data());
-        let keeps_data = !is_current || matches!(profile.old_data, OldData::Absent | OldData::Kept);
         ExecutionPlan::cleanup_of(CleanupScope {
             keeps_data,
             last_copies: KeepLastCopies::new(
@@ -144,7 +145,7 @@ impl RunSession {
             .filter(|_| !self.cleanup.drops_snapshot)?;
         let locate = |run: &ChainRun| {
             let source: Source = fact(&run.state)?;
-            Some((source.cluster_id, run.journal.parent()?.to_owned()))
+            Some((run.id, source.cluster_id, run.journal.parent()?.to_owned()))
         };
         let earlier = self.chain.list_foreign_with_copies();
         let earlier = earlier.filter(|it| it.has_finished() && !self.chain.is_superseded(it));

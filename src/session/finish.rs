@@ -16,14 +16,16 @@ use super::rehearsal::finish_rehearsal;
 use super::signals::count_signals;
 use super::{ChainRun, CommandError, Exit, OrExit, Result, RunCommand, RunIo, RunSession};
 use crate::attach::{self, FlagAnswers, Host};
-use crate::context::{Marker, Remedy, RestartFindings};
+use crate::context::{Marker, Remedy, RestartFindings, TestedAddresses};
 use crate::engine::internal::{Engine, Error};
 use crate::engine::{self, RunOutcome, SharedJournal, lock_journal};
 use crate::event::{AutoApprove, Banner, Event, Level, Observer, Operator};
 use crate::journal::State;
 use crate::model::{Failure, Mode};
 use crate::operation::{self, Service};
-use crate::report::{describe_cleanup, describe_mark, describe_rollback, summarize, write_report};
+use crate::report::{
+    describe_cleanup, describe_mark, describe_rollback, find_missed_writes, summarize, write_report,
+};
 use crate::runbook::Loaded;
 
 impl RunSession {
@@ -192,8 +194,7 @@ impl RunSession {
                 };
                 let summarize = |state: &State| summarize(engine.plan, state, path, facts);
                 self.read_state(|state| show(&Event::Summary(summarize(state))));
-                let found = self.read_state(engine::fact::<RestartFindings>);
-                if found.is_some_and(|it| it.has_lost_mounts) {
+                if self.read_state(has_harmed_clients) {
                     return Ok(Exit::Failed);
                 }
             }
@@ -201,7 +202,8 @@ impl RunSession {
                 let members = self.observe_service(engine).await;
                 let contradiction =
                     self.read_state(|state| contradict_journal(engine.plan, state, &members));
-                let exit = contradiction.as_ref().map_or(Exit::Done, |_| Exit::Failed);
+                let has_failed = contradiction.is_some() || self.read_state(has_failed_address);
+                let exit = if has_failed { Exit::Failed } else { Exit::Done };
                 let describe = |state: &State| describe_rollback(state, path, contradiction);
                 self.read_state(|state| show(&Event::RolledBack(describe(state))));
                 return Ok(exit);
@@ -336,6 +338,17 @@ pub fn describe_max_outage(state: &State) -> Option<String> {
         )),
         None => None,
     }
+}
+
+/// True if clients lack something after a run that has ended. Its summary has a task for that.
+fn has_harmed_clients(state: &State) -> bool {
+    engine::fact::<RestartFindings>(state).is_some_and(|it| it.has_lost_mounts)
+        || find_missed_writes(state).is_some()
+        || has_failed_address(state)
+}
+
+fn has_failed_address(state: &State) -> bool {
+    engine::fact::<TestedAddresses>(state).is_some_and(|it| it.find_failure().is_some())
 }
 
 fn notes(runbook: &Loaded) -> Vec<String> {

@@ -8,8 +8,8 @@ use super::inputs::{
 };
 use super::{DRIVER, Inputs, RunCommand, RunSession, join_flags};
 use crate::context::{
-    FROM_BACKUP, GONE, IMAGE, LOSE_AUDIT, LOSE_ENTRIES, LOSE_WRITES, LOSE_WRITES_OF, OVERWRITE,
-    TOKEN_OUT,
+    ACCEPT, FROM_BACKUP, GONE, IMAGE, LOSE_AUDIT, LOSE_ENTRIES, LOSE_WRITES, LOSE_WRITES_OF,
+    OVERWRITE, TOKEN_OUT,
 };
 use crate::journal::State;
 use crate::model::quote;
@@ -44,7 +44,8 @@ const COMMON: [&str; 8] = [
     "helper-image",
 ];
 /// Further inputs of the commands that start, try and resume a run.
-const START: [&str; 18] = [
+const START: [&str; 19] = [
+    ACCEPT,
     LOSE_WRITES_OF,
     OVERWRITE,
     TOKEN_OUT,
@@ -64,7 +65,14 @@ const START: [&str; 18] = [
     TAKE_SERVICES,
     SOPS_FILE,
 ];
-const TRIAL: [&str; 5] = [STANDBY_READS, LOSE_AUDIT, VAULT, FROM_SNAPSHOT, CLUSTER_ID];
+const TRIAL: [&str; 6] = [
+    ACCEPT,
+    STANDBY_READS,
+    LOSE_AUDIT,
+    VAULT,
+    FROM_SNAPSHOT,
+    CLUSTER_ID,
+];
 const RESUME: [&str; 4] = [FROM_SNAPSHOT, LOSE_DATA, SINGLE_BACKUP, SOPS_FILE];
 
 /// Returns the flags for these inputs and the common ones, each after a space.

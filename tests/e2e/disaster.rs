@@ -34,8 +34,14 @@ fn lose_and_restore(release: &mut Release) -> String {
     backup::schedule(release);
     let api = release.api(&release.member(0));
     api.put("secret/written", &json!({"v": 1}));
-    let rotate =
-        release.with_consent(&["rotate-keys", "--shares=1", "--threshold=1", "--out", &keys]);
+    let rotate = release.with_consent(&[
+        "rotate-keys",
+        "--accept=keys-out",
+        "--shares=1",
+        "--threshold=1",
+        "--out",
+        &keys,
+    ]);
     let rotated = release.run(&rotate).expect(0);
     assert_eq!(
         rotated.finished("follow-schedule"),

@@ -142,6 +142,7 @@ pub fn full_flux_follows_raft_seal_keys_and_upgrade() -> Figures {
 
     let rotate = [
         "rotate-keys",
+        "--accept=keys-out",
         "--shares=5",
         "--threshold=3",
         "--out",

@@ -120,7 +120,14 @@ pub fn full_kept_writes_have_new_keys_and_need_the_seal_of_the_old_release() -> 
     return_and_migrate(&release, "file", || {
         run(
             &release,
-            &["rotate-keys", "--shares=3", "--threshold=2", "--out", &keys],
+            &[
+                "rotate-keys",
+                "--accept=keys-out",
+                "--shares=3",
+                "--threshold=2",
+                "--out",
+                &keys,
+            ],
         );
         run(
             &release,

@@ -80,13 +80,13 @@ pub fn full_vault_on_consul_moves_and_rolls_back() -> Figures {
         )
         .replace(FILE_STANZA, "");
     let release = start("consul", &manifest, &stanza);
-    let checked = release
-        .run(&["check", "--vault=vault", "--json"])
-        .expect(0)
-        .text;
+    let refused = release.run(&["check", "--vault=vault"]).expect(5).text;
+    assert!(refused.contains("active.vault.service.consul"), "{refused}");
+    let accept = "--accept=server-registration";
+    let check = ["check", "--vault=vault", "--json", accept];
+    let checked = release.run(&check).expect(0).text;
     assert!(checked.contains("the storage was not read"), "{checked}");
-    assert!(checked.contains("active.vault.service.consul"), "{checked}");
-    let migrate = ["migrate-vault", "--take-services"];
+    let migrate = ["migrate-vault", "--take-services", accept];
     refuse_password(&release, &migrate, &stanza, "ACL not found");
     let figures = move_with_client(&release, &migrate);
     let report = release.run(&["report"]).expect(0).text;

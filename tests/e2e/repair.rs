@@ -232,6 +232,7 @@ pub fn full_run_continues_after_the_repair_of_its_first_volume() -> Figures {
         &release,
         &[
             "rotate-keys",
+            "--accept=keys-out",
             "--shares=1",
             "--threshold=1",
             &out,

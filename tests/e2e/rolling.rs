@@ -87,7 +87,10 @@ fn change_all(release: &Release) -> Figures {
 
     let old = share();
     let rotate = ["rotate-keys", "--shares=5", "--threshold=3", "--out", &keys];
-    run(release, &rotate);
+    let refused = release.run(&release.with_consent(&rotate)).expect(5).text;
+    assert!(refused.contains("add --accept keys-out"), "{refused}");
+    assert_eq!(share(), old);
+    run(release, &[&rotate[..], &["--accept=keys-out"]].concat());
     assert_ne!(share(), old);
     release.expect_hook_unseals();
     expect_each(release, "t", &json!(3));

@@ -13,7 +13,8 @@ use crate::operator::in_action;
 use crate::release::{Kind, PLAIN, Release};
 
 const VAULT: &str = "vault-0";
-const MIGRATE: [&str; 2] = ["migrate-vault", "--take-services"];
+const ACCEPT: &str = "--accept=server-plugins";
+const MIGRATE: [&str; 3] = ["migrate-vault", "--take-services", ACCEPT];
 
 pub fn full_vault_moves_to_the_release_beside_it() -> Figures {
     move_vault("vault", 1)
@@ -42,8 +43,10 @@ fn move_vault(case: &str, members: u32) -> Figures {
     let clients = Clients::add(&release);
     declare_audit_device(&release);
 
+    let refused = release.run(&release.with_consent(&MIGRATE[..2])).expect(5);
+    assert!(refused.text.contains("add --accept server-plugins"));
     let output = release
-        .run(&["check", "--vault", "vault", "--json"])
+        .run(&["check", "--vault", "vault", "--json", ACCEPT])
         .expect(0);
     for words in [
         "vault-0, version 1.21.4",
@@ -115,13 +118,13 @@ fn lose_and_repair_service(release: &Release) {
 fn declare_audit_device(release: &Release) {
     let said = release.run(&release.with_consent(&MIGRATE)).expect(5).text;
     let named = [
-        "but the release declares none",
+        "but the release declares no audit device",
         "/vault/audit/audit.log",
         "--lose-audit",
     ];
     assert!(named.iter().all(|it| said.contains(it)), "{said}");
     release
-        .run(&["check", "--vault=vault", "--lose-audit"])
+        .run(&["check", "--vault=vault", "--lose-audit", ACCEPT])
         .expect(0);
     let (chart, namespace) = (cluster().chart.to_str().unwrap(), &release.namespace);
     let config = "server.standalone.config=listener \"tcp\" {\n  tls_disable = 1\n  address = \"[::]:8200\"\n}\n\

@@ -116,7 +116,14 @@ pub fn file_storage_becomes_three_voters_on_2_7_whose_snapshot_restores() -> Fig
     backup::schedule(&release);
 
     let client = Client::start(&release);
-    let rotate = ["rotate-keys", "--shares=5", "--threshold=3", "--out", &keys];
+    let rotate = [
+        "rotate-keys",
+        "--accept=keys-out",
+        "--shares=5",
+        "--threshold=3",
+        "--out",
+        &keys,
+    ];
     run(&release, &rotate);
     release.verify();
     // A standby shows the old threshold until it leads or restarts.

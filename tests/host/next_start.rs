@@ -228,7 +228,8 @@ fn full_hook_with_a_retired_or_unseen_share_is_refused_until_it_may_fail() {
 }
 
 #[test]
-fn full_seal_key_that_a_stop_or_a_start_loses_is_refused_and_one_that_a_reboot_removes_is_named() {
+fn full_seal_key_that_a_stop_or_a_start_loses_is_refused_and_one_that_a_reboot_removes_needs_a_flag()
+ {
     let host = start_on_raft("next-key");
     host.shell(&format!(
         "sed -i /^ExecStartPost/d {UNIT}
@@ -250,18 +251,19 @@ fn full_seal_key_that_a_stop_or_a_start_loses_is_refused_and_one_that_a_reboot_r
     host.shell("systemctl set-environment SEAL_KEY=$(head -c 32 /dev/urandom | base64)");
     let named = ["SEAL_KEY from systemd's own environment"];
     let by_variable = "migrate-seal --seal /root/seal.hcl --dry-run";
-    baoctl(&host, by_variable, 0, &named);
+    baoctl(&host, by_variable, 5, &named);
     host.shell(&format!("echo SEAL_KEY={CANARY} >/run/seal.env"));
     host.shell(&set_service("EnvironmentFile=/run/seal.env"));
     let named = ["/run/seal.env, which a reboot removes"];
-    baoctl(&host, by_variable, 0, &named);
+    baoctl(&host, by_variable, 5, &named);
 
     host.shell(&set_service(
         "RuntimeDirectory=bao\nExecStartPre=+cp /root/key /run/bao/key",
     ));
+    baoctl(&host, migrate, 5, &["add --accept host-seal-reboot"]);
     baoctl(
         &host,
-        migrate,
+        &format!("{migrate} --accept host-seal-reboot"),
         0,
         &["to do: the seal needs /run/bao/key, which a reboot removes"],
     );

@@ -56,7 +56,7 @@ pub(super) fn name_kept_store(ctx: &Context, (member, directory): &MovedFiles) -
 }
 
 /// Lists the run's snapshots that may be the last ones of their data.
-fn list_own_snapshots(ctx: &Context) -> Vec<&'static str> {
+fn list_own_snapshots(ctx: &Context) -> Vec<PathBuf> {
     // The operator has the original, or has given the data up.
     let is_abandoned = ctx.has_stored_keys() && !ctx.state.is_rolling_back();
     if ctx.origin().is_apart() || is_abandoned {
@@ -64,7 +64,8 @@ fn list_own_snapshots(ctx: &Context) -> Vec<&'static str> {
     }
     let sealed = (ctx.origin() != DataOrigin::Cluster).then_some(SEALED);
     let names = sealed.into_iter().chain(name_run_snapshots());
-    names.filter(|it| ctx.file(it).is_file()).collect()
+    let files = names.map(|it| ctx.file(it));
+    files.filter(|it| it.is_file()).collect()
 }
 
 /// Reads the data of an unsealed member on Raft, if there is one.
@@ -132,6 +133,61 @@ fn count_if_read<T: Default>(ctx: &Context, what: &str, read: Result<T>) -> Resu
     }
 }
 
+/// Reads `latest.snap`, and the files that no command removes.
+pub(super) async fn read_lasting(ctx: &Context) -> Remaining {
+    let mut remaining = Remaining::default();
+    let lasting = list_lasting_files(ctx.platform.run_dir());
+    for file in [path_of_latest(ctx)].into_iter().chain(lasting) {
+        if let Ok(copy) = CopyContents::read(&file).await {
+            let run = file.file_name().and_then(|it| find_run_in(it.to_str()?));
+            remaining.add(copy, run);
+        }
+    }
+    remaining
+}
+
+/// Renames those snapshots of a run that must stay, and returns their new names.
+pub(super) async fn keep_snapshots(
+    ctx: &Context,
+    (run, descent): (Uuid, Descent),
+    files: Vec<PathBuf>,
+    stays: &mut Remaining,
+) -> Result<Vec<String>> {
+    let (mut copies, mut kept) = (Vec::new(), Vec::new());
+    for file in files {
+        match CopyContents::read(&file).await {
+            Ok(copy) => copies.push((file, copy)),
+            // A damaged file is no copy.
+            Err(Error::Storage(_)) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    copies.sort_by_key(|it| std::cmp::Reverse(it.1.index));
+    for (from, copy) in copies {
+        if !stays.covers(&copy, descent)? {
+            let name = from.file_name().unwrap_or_default().display();
+            let to = ctx.platform.run_dir().join(format!("kept-{run}-{name}"));
+            // Only the archive of a data directory has its child namespaces as a server takes them.
+            if from.with_extension("tar").is_file() {
+                rename(&from.with_extension("tar"), &to.with_extension("tar"))?;
+            }
+            rename(&from, &to)?;
+            kept.push(to.display().to_string());
+        }
+        stays.add(copy, Some(run));
+    }
+    Ok(kept)
+}
+
+/// Tells the operator why these copies stay.
+pub(super) fn name_kept(ctx: &Context, kept: &[String]) {
+    for name in kept {
+        let why = "it has writes that no remaining copy was shown to have. Read it with `baoctl snapshot list`, \
+                   and remove it yourself";
+        ctx.note(Level::Warn, format!("{name} stays: {why}"));
+    }
+}
+
 impl KeepLastCopies {
     pub(crate) fn new(
         runs: BTreeMap<Uuid, RunFate>,
@@ -147,21 +203,17 @@ impl KeepLastCopies {
     }
 
     async fn read_remaining(&self, ctx: &Context) -> Result<Remaining> {
-        let mut remaining = Remaining::default();
+        let mut remaining = read_lasting(ctx).await;
         remaining.has_unread_source = has_unread_source(ctx).await.unwrap_or(false);
-        let mut files = vec![(path_of_latest(ctx), None)];
-        for file in list_lasting_files(ctx.platform.run_dir()) {
-            let run = file.file_name().and_then(|it| find_run_in(it.to_str()?));
-            files.push((file, run));
-        }
         for (run, fate) in &self.runs {
-            if let Some(export) = fate.lost_writes.as_ref().and_then(|it| it.export.as_ref()) {
-                files.extend([export.clone(), last_export(export)].map(|it| (it, Some(*run))));
-            }
-        }
-        for (file, run) in files {
-            if let Ok(copy) = CopyContents::read(&file).await {
-                remaining.add(copy, run);
+            let exports = fate.lost_writes.iter().flat_map(|it| &it.export);
+            for file in exports
+                .flat_map(|it| [it.clone(), last_export(it)])
+                .collect::<Vec<_>>()
+            {
+                if let Ok(copy) = CopyContents::read(&file).await {
+                    remaining.add(copy, Some(*run));
+                }
             }
         }
         if read_time_of_latest(ctx) >= Some(self.since) {
@@ -196,37 +248,6 @@ impl KeepLastCopies {
             _ if fate.may_abandon => Some(Descent::Branch(run)),
             _ => Some(fate.descent),
         }
-    }
-
-    /// Renames the run's snapshots that must stay, and returns their new names.
-    async fn keep_snapshots(&self, ctx: &Context, stays: &mut Remaining) -> Result<Vec<String>> {
-        let fate = self.runs.get(&ctx.run);
-        let descent = fate.map_or(Descent::Earlier, |it| it.descent);
-        let (mut copies, mut kept) = (Vec::new(), Vec::new());
-        for name in list_own_snapshots(ctx) {
-            match CopyContents::read(&ctx.file(name)).await {
-                Ok(copy) => copies.push((name, copy)),
-                // A damaged file is no copy.
-                Err(Error::Storage(_)) => {}
-                Err(error) => return Err(error),
-            }
-        }
-        copies.sort_by_key(|it| std::cmp::Reverse(it.1.index));
-        for (name, copy) in copies {
-            if !stays.covers(&copy, descent)? {
-                let from = ctx.file(name);
-                let to = ctx.platform.run_dir();
-                let to = to.join(format!("kept-{}-{name}", ctx.run));
-                // Only the archive of a data directory has its child namespaces as a server takes them.
-                if from.with_extension("tar").is_file() {
-                    rename(&from.with_extension("tar"), &to.with_extension("tar"))?;
-                }
-                rename(&from, &to)?;
-                kept.push(to.display().to_string());
-            }
-            stays.add(copy, Some(ctx.run));
-        }
-        Ok(kept)
     }
 
     /// Saves the moved stores that must stay, and names them.
@@ -271,17 +292,15 @@ impl Action for KeepLastCopies {
 
     async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {
         let mut stays = Box::pin(self.read_remaining(ctx)).await?;
-        let mut kept = self.keep_snapshots(ctx, &mut stays).await?;
+        let fate = self.runs.get(&ctx.run);
+        let own = (ctx.run, fate.map_or(Descent::Earlier, |it| it.descent));
+        let mut kept = keep_snapshots(ctx, own, list_own_snapshots(ctx), &mut stays).await?;
         kept.extend(self.keep_stores(ctx, &stays).await?);
         self.has_judged.store(true, Ordering::Relaxed);
         if kept.is_empty() {
             return Ok(Evidence::new("what stays has all their writes").into());
         }
-        for name in &kept {
-            let why = "it has writes that no remaining copy was shown to have. Read it with `baoctl snapshot list`, \
-                       and remove it yourself";
-            ctx.note(Level::Warn, format!("{name} stays: {why}"));
-        }
+        name_kept(ctx, &kept);
         let count = counted(kept.len(), "file");
         Ok(Evidence::new(format!("kept {count}: {}", kept.join("; "))).into())
     }

@@ -35,6 +35,8 @@ pub(crate) struct KeepSnapshot {
     pub(crate) had_cluster: bool,
     /// When the target last got other data. A snapshot from before that is not replaced.
     pub(crate) data_since: Option<SystemTime>,
+    /// True if this cleanup removes the source's data.
+    pub(crate) removes_source: bool,
     /// True if the operator wants none, nor that of an earlier cleanup.
     pub(crate) is_unwanted: bool,
     /// A snapshot that was kept after this time is new enough.
@@ -131,7 +133,9 @@ async fn check_entries(ctx: &Context, file: &SnapshotFile, barrier: Barrier) -> 
 }
 
 /// Gives the run's own copy a name that no cleanup or run touches.
-fn keep_own_copy(ctx: &Context, why: &Error) -> Result<String> {
+///
+/// Without such a copy, the source's data is the last one that was verified.
+fn keep_own_copy(ctx: &Context, why: &Error, removes_source: bool) -> Result<String> {
     let kept = ctx.platform.run_dir().join(format!("kept-{}", ctx.run));
     let names = ["snap", "tar"].map(|it| kept.with_extension(it));
     let mut found = names.into_iter().find(|it| it.exists());
@@ -139,6 +143,12 @@ fn keep_own_copy(ctx: &Context, why: &Error) -> Result<String> {
         let to = kept.with_extension(own.extension().unwrap_or_default());
         rename(&own, found.insert(to))?;
     }
+    ensure!(
+        found.is_some() || !removes_source,
+        Remedy::OtherKeys,
+        "today's keys were not shown to open the data ({why}), and this machine has no copy of the run: \
+         nothing was removed. Give the keys, or do without that test by --no-snapshot"
+    );
     let result = found.map_or_else(
         || "This machine has no copy of the run to keep: save a snapshot yourself".to_owned(),
         |it| format!(
@@ -195,7 +205,7 @@ impl KeepSnapshot {
     async fn keep(&self, ctx: &Context, today: &Context, armed: &Armed) -> Result<String> {
         let (file, keys) = match save_opened(today).await {
             Ok(opened) => opened,
-            Err(why) => return keep_own_copy(ctx, &why),
+            Err(why) => return keep_own_copy(ctx, &why, self.removes_source),
         };
         let barrier = if file.has_auto_seal() {
             match open_with_todays_seal(today, &file, armed).await {
@@ -220,8 +230,8 @@ impl KeepSnapshot {
         match barrier {
             Ok(barrier) => check_entries(ctx, &file, barrier).await?,
             // A file that is not verified replaces no other.
-            Err(why) if latest.exists() => return keep_own_copy(ctx, &why),
-            Err(why) => drop(keep_own_copy(ctx, &why)?),
+            Err(why) if latest.exists() => return keep_own_copy(ctx, &why, self.removes_source),
+            Err(why) => drop(keep_own_copy(ctx, &why, self.removes_source)?),
         }
         self.keep_other_data(ctx)?;
         rename(&file.path, &latest)?;

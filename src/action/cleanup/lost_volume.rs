@@ -2,24 +2,29 @@
 //!
 //! That volume identifies the target, so those runs can have no cleanup of their own.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use uuid::Uuid;
+
+use super::last_copies::{keep_snapshots, name_kept, read_lasting};
 use super::last_snapshot::read_time_of_latest;
 use super::{describe_removal, list_copies_in, remove_copies};
 use crate::action::prelude::*;
 use crate::action::support::rolling::find_leader;
+use crate::context::last_copy::{Descent, name_run_snapshots};
 
-/// Removes them if their cluster still serves, and a new snapshot of it is kept.
+/// Removes them if their cluster still serves, and a new snapshot of it has their writes.
 pub(crate) struct RemoveEarlierCopies {
-    /// The cluster id and the directory of each run.
-    pub(crate) runs: Vec<(String, PathBuf)>,
+    /// The id, the cluster id and the directory of each run.
+    pub(crate) runs: Vec<(Uuid, String, PathBuf)>,
     /// The snapshot must be newer than this.
     pub(crate) since: SystemTime,
 }
 
 impl RemoveEarlierCopies {
-    async fn list(&self, ctx: &Context) -> Result<Vec<PathBuf>> {
+    /// Lists the runs of the cluster that serves, with their directories.
+    async fn list_runs(&self, ctx: &Context) -> Result<Vec<(Uuid, &Path)>> {
         // Before the question, the snapshot is still to come.
         if ctx.state.is_cleaning_up() && read_time_of_latest(ctx) < Some(self.since) {
             return Ok(Vec::new());
@@ -28,8 +33,13 @@ impl RemoveEarlierCopies {
             return Ok(Vec::new());
         };
         let today = ctx.node(&leader)?.seal_status().await?.cluster_id;
-        let own = self.runs.iter().filter(|it| Some(&it.0) == today.as_ref());
-        Ok(own.flat_map(|it| list_copies_in(&it.1)).collect())
+        let own = self.runs.iter().filter(|it| Some(&it.1) == today.as_ref());
+        Ok(own.map(|it| (it.0, it.2.as_path())).collect())
+    }
+
+    async fn list(&self, ctx: &Context) -> Result<Vec<PathBuf>> {
+        let runs = self.list_runs(ctx).await?;
+        Ok(runs.iter().flat_map(|it| list_copies_in(it.1)).collect())
     }
 }
 
@@ -49,6 +59,13 @@ impl Action for RemoveEarlierCopies {
     }
 
     async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {
+        let mut stays = read_lasting(ctx).await;
+        for (run, directory) in self.list_runs(ctx).await? {
+            let files = name_run_snapshots().map(|it| directory.join(it));
+            let files = files.filter(|it| it.is_file()).collect();
+            let kept = keep_snapshots(ctx, (run, Descent::Earlier), files, &mut stays).await?;
+            name_kept(ctx, &kept);
+        }
         remove_copies(&self.list(ctx).await?)
     }
 }

@@ -290,10 +290,14 @@ pub(super) async fn list_backups(
                 }
             }
         }
-        Err(error) => ctx.note(
-            Level::Warn,
-            format!("the scheduled snapshots are not compared with the stores: {error}"),
-        ),
+        Err(error) => {
+            let why = format!("the scheduled snapshots are not compared with the stores: {error}");
+            ensure!(
+                ctx.arguments.loses_writes || ctx.arguments.backup.is_some(),
+                "{why}. One of them may have later writes: correct that, or add --lose-writes"
+            );
+            ctx.note(Level::Warn, why);
+        }
     }
     Ok(backups)
 }

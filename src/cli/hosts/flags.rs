@@ -10,7 +10,7 @@ use itertools::Itertools;
 
 use crate::cli::args::parse_duration;
 use crate::cli::command::Cli;
-use crate::context::{GONE, Request};
+use crate::context::{ACCEPT, GONE, Request};
 use crate::journal::State;
 use crate::runbook::Loaded;
 use crate::session::find_request;
@@ -76,7 +76,7 @@ impl Flag {
             "runbook" | "out" => is_same_file(recorded, given),
             "encrypt-to" => recorded.split(',').any(|it| is_same_file(it, given)),
             "to" => given.trim_start_matches('v') == recorded,
-            GONE => recorded.split(',').any(|it| it == given),
+            GONE | ACCEPT => recorded.split(',').any(|it| it == given),
             _ => given == recorded,
         })
     }

@@ -57,11 +57,7 @@ pub(in crate::cli) fn find_flag<'a>(command: &'a clap::Command, id: &str) -> Opt
 /// True if a command without a target acts on the rehearsal in the current directory.
 fn means_rehearsal(command: &str) -> bool {
     let directory = Path::new(DEFAULT_LOCAL);
-    let is_alone = || {
-        list_earlier_runs()
-            .iter()
-            .all(|it| it.target.platform == "local")
-    };
+    let is_alone = || list_earlier_runs().iter().all(|it| it.target.is_local());
     directory.join("local.json").exists()
         && (directory.join("nodes/openbao-0/data").exists()
             || AFTER_REHEARSAL.contains(&command) && is_alone())

@@ -53,7 +53,14 @@ volumes:
     let bao = |words: &str| host.shell(server, &format!("{}\n{words}", host.log_in()));
     bao("bao kv put secret/written v=1");
     let [keys, new, token] = ["keys.json", "new.json", "token"].map(|it| host.files.path(it));
-    let rotate = ["rotate-keys", "--shares=1", "--threshold=1", "--out", &new];
+    let rotate = [
+        "rotate-keys",
+        "--shares=1",
+        "--threshold=1",
+        "--out",
+        &new,
+        "--accept=keys-out",
+    ];
     assert_ends(&command(&rotate), 0, &["timer has saved a snapshot"]);
     bao("bao token revoke -self");
     machine.shell(&format!("systemctl restart baoctl-backup-{server}"));

@@ -112,7 +112,7 @@ fn full_backup_with_auto_unseal_is_verified_only_if_a_scratch_server_has_opened_
             &both,
         ])
         .expect_code(0)
-        .expect_words(&["0 missing"]);
+        .expect_words(&["0 missing", "the data has been audited"]);
 
     let alone = write_keys(&target, &json!({"root_token": token}));
     expect_saved(

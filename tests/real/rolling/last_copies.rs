@@ -108,6 +108,28 @@ fn full_cleanup_keeps_a_store_of_a_lost_journal_and_the_copy_of_a_lost_source() 
 }
 
 #[test]
+fn full_cleanup_without_keys_and_without_a_copy_of_the_run_keeps_the_old_data() {
+    let target = TestTarget::with_source(&["--entries=20"]);
+    let keys = target.keys_file(&target.token());
+    run(&target, &ONE_VOTER).expect_code(0);
+    let other = TestTarget::with_source(&["--entries=1"]);
+    let wrong = other.keys_file(&other.token());
+    for file in fs::read_dir(target.work().join("run")).unwrap().flatten() {
+        let name = file.file_name().into_string().unwrap();
+        if name.starts_with("final.") || name.starts_with("backup.") {
+            fs::remove_file(file.path()).unwrap();
+        }
+    }
+    let keyring = data(&target, FIRST).join("core/_keyring");
+    run(&target, &["cleanup", "--grace=0s", "--keys-file", &wrong])
+        .expect_code(1)
+        .expect_words(&["this machine has no copy of the run", "--no-snapshot"]);
+    assert!(keyring.exists());
+    run(&target, &["cleanup", "--grace=0s", "--keys-file", &keys]).expect_code(0);
+    assert!(!keyring.exists());
+}
+
+#[test]
 fn cleanup_removes_nothing_while_an_entry_is_damaged_or_no_cluster_serves() {
     let target = TestTarget::with_source(&["--entries=20", "--shares=1", "--threshold=1"]);
     put(&target, "victim");

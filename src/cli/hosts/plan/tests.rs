@@ -157,6 +157,7 @@ fn give(name: &str, arg: &Arg) -> Option<(String, ArgMatches)> {
         _ if !arg.get_action().takes_values() => format!("--{long}"),
         "to" => "--to=2.7.3".to_owned(),
         "image" => "--image=a:b".to_owned(),
+        "accept" => "--accept=keys-out".to_owned(),
         "driver" => "--driver=helm".to_owned(),
         "lose-writes-of" => "--lose-writes-of=file".to_owned(),
         "max-outage" | "grace" => format!("--{long}=5s"),

@@ -15,6 +15,8 @@ use crate::platform::host::unit::{Unit, find_property, systemctl};
 use crate::platform::internal::ServerChange;
 
 const ID: &str = "host-seal-file";
+/// The check of a new seal whose key a reboot removes. A run refuses it, unless it is accepted.
+const NEW_AT_REBOOT: &str = "host-seal-reboot";
 const KEEP: &str = "make it once, and keep it where it lasts: on a disk, for a container in a named \
                     volume or a mounted file. Keep a copy elsewhere: without it nothing opens the data";
 
@@ -30,20 +32,33 @@ pub(super) fn check(
     now: &Object,
     change: &ServerChange,
 ) -> Result<Vec<Finding>> {
-    let mut all = Object::parse(change.seal.as_ref().map_or("", |it| &it.0.stanza))?;
-    let (new, mut findings) = (list_references(&all, "file://").len(), Vec::new());
-    all.extend(now.clone());
-    let files = list_references(&all, "file://").into_iter();
+    let new = Object::parse(change.seal.as_ref().map_or("", |it| &it.0.stanza))?;
+    let mut findings = Vec::new();
+    for (seal, is_new) in [(&new, true), (now, false)] {
+        findings.extend(check_seal(server, seal, is_new, change)?);
+    }
+    Ok(findings)
+}
+
+/// Checks the files and the variables of the seals in a configuration.
+fn check_seal(
+    server: &Installation,
+    seal: &Object,
+    is_new: bool,
+    change: &ServerChange,
+) -> Result<Vec<Finding>> {
+    let (at_reboot, mut findings) = (if is_new { NEW_AT_REBOOT } else { ID }, Vec::new());
+    let files = list_references(seal, "file://").into_iter();
     let mut files: Vec<PathBuf> = files.map(|it| server.resolve(it)).collect();
     if let Runner::Unit(unit) = &server.runner {
-        add_sources(unit, &all, &mut files)?;
-        findings.extend(check_variables(unit, &all)?);
+        add_sources(unit, seal, &mut files)?;
+        findings.extend(check_variables(unit, seal, at_reboot)?);
     }
-    for (number, file) in files.iter().enumerate() {
+    for file in &files {
         // A run restarts a container, and does not replace it.
         let is_fatal = match &server.runner {
             Runner::Unit(_) => *change != ServerChange::default(),
-            Runner::Container(_) => number < new,
+            Runner::Container(_) => is_new,
         };
         let loss = match &server.runner {
             Runner::Unit(unit) => describe_loss(unit, file)?,
@@ -55,7 +70,9 @@ pub(super) fn check(
         findings.extend(match loss {
             Some(loss) if is_fatal => Some(Finding::fail(ID, needs(file, loss), KEEP)),
             Some(loss) => Some(Finding::warn(ID, needs(file, loss), KEEP)),
-            None => located.map(|it| Finding::warn(ID, needs(&it, "a reboot removes"), KEEP)),
+            None => {
+                located.map(|it| Finding::warn(at_reboot, needs(&it, "a reboot removes"), KEEP))
+            }
         });
     }
     Ok(findings)
@@ -82,7 +99,7 @@ fn add_sources(unit: &Unit, seals: &Object, files: &mut Vec<PathBuf>) -> Result<
 }
 
 /// Warns of a variable of the seal that only systemd's memory has.
-fn check_variables(unit: &Unit, seals: &Object) -> Result<Option<Finding>> {
+fn check_variables(unit: &Unit, seals: &Object, id: &str) -> Result<Option<Finding>> {
     let (shared, own) = (systemctl(&["show-environment"])?, unit.environment()?.1);
     let shared = Zeroizing::new(shared);
     let mut names = shared.lines().filter_map(|it| Some(it.split_once('=')?.0));
@@ -91,7 +108,7 @@ fn check_variables(unit: &Unit, seals: &Object) -> Result<Option<Finding>> {
         let why =
             format!("the seal has {name} from systemd's own environment, which a reboot resets");
         let hint = "put it into an `EnvironmentFile` of the unit, on a disk";
-        Finding::warn(ID, why, hint)
+        Finding::warn(id, why, hint)
     }))
 }
 
