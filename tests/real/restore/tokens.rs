@@ -25,10 +25,9 @@ fn assert_hidden(target: &TestTarget, token: &str) {
             name.display()
         );
     }
-    assert_eq!(
-        target.send("PUT", FIRST, "sys/generate-root/attempt", "", &json!({})),
-        405
-    );
+    // What a standby forwards passes no listener of the leader.
+    let (leader, path) = (target.leader(), "sys/generate-root/attempt");
+    assert_eq!(target.send("PUT", &leader, path, "", &json!({})), 405);
 }
 
 #[test]

@@ -47,6 +47,9 @@ fn counter_has_each_acknowledged_addition_after_a_migration_without_flags() {
     assert_eq!(read(&target.leader()), 60);
     assert_consistent(&target);
     run(&target, &["repair", "--standby-reads"]).expect_code(2);
+    // The guide names this cost, as long as OpenBao has it.
+    let ask = |member: String| target.send("GET", &member, "sys/rekey/init", "", &Value::Null);
+    assert_eq!([target.leader(), follower(&target)].map(ask), [405, 200]);
 }
 
 #[test]
