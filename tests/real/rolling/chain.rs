@@ -225,7 +225,8 @@ fn full_copies_of_a_lost_cluster_outlast_its_restore_and_each_cleanup() {
     fs::remove_dir_all(&data).unwrap();
     fs::create_dir(&data).unwrap();
     restart(&target, "openbao-0").unwrap();
-    let flags = ["--voters=1", &keys];
+    // The upgrade has wrapped a value to test the leader, and its later snapshot has that.
+    let flags = ["--voters=1", "--lose-writes", &keys];
     let restore = |name: &str, more: &[&str]| {
         run(
             &target,

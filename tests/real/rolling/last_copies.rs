@@ -112,8 +112,7 @@ fn full_cleanup_without_keys_and_without_a_copy_of_the_run_keeps_the_old_data() 
     let target = TestTarget::with_source(&["--entries=20"]);
     let keys = target.keys_file(&target.token());
     run(&target, &ONE_VOTER).expect_code(0);
-    let other = TestTarget::with_source(&["--entries=1"]);
-    let wrong = other.keys_file(&other.token());
+    fs::remove_file(target.work().join("secrets/openbao-unseal.json")).unwrap();
     for file in fs::read_dir(target.work().join("run")).unwrap().flatten() {
         let name = file.file_name().into_string().unwrap();
         if name.starts_with("final.") || name.starts_with("backup.") {
@@ -121,7 +120,7 @@ fn full_cleanup_without_keys_and_without_a_copy_of_the_run_keeps_the_old_data() 
         }
     }
     let keyring = data(&target, FIRST).join("core/_keyring");
-    run(&target, &["cleanup", "--grace=0s", "--keys-file", &wrong])
+    run(&target, &["cleanup", "--grace=0s"])
         .expect_code(1)
         .expect_words(&["this machine has no copy of the run", "--no-snapshot"]);
     assert!(keyring.exists());
