@@ -183,7 +183,10 @@ async fn read_back(platform: &LocalPlatform, members: &[String], meter: &dyn Met
             let active = node.health().await? == Health::Active;
             match verify(&golden, &node, &token, active).await {
                 // A busy machine may elect another leader meanwhile.
-                Err(Error::Node(error)) if error.is_transient() && tries.next().is_some() => {
+                Err(Error::Node(error))
+                    if (error.is_transient() || error.is_between_leaders())
+                        && tries.next().is_some() =>
+                {
                     tokio::time::sleep(std::time::Duration::from_secs(1)).await;
                 }
                 verified => break verified?,
