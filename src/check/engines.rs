@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::Findings;
 use super::origin::Origin;
 use crate::bao::{Mount, Node};
-use crate::context::internal::{Context, Result};
+use crate::context::internal::Result;
 use crate::context::{Configuration, MountedPlugin, Namespaces, UNSEAL_NAMESPACE, name_all};
 use crate::model::{Finding, StorageKind, parse_version, quote};
 use crate::storage::barrier::contents::PluginUse;
@@ -131,7 +131,6 @@ pub(super) fn find_removed(configuration: &Configuration) -> Vec<String> {
 ///
 /// A write to a mount whose engine that version has removed can end every standby.
 pub(super) fn check_target_engines(
-    ctx: &Context,
     findings: &mut Findings,
     version: &str,
     configuration: &Configuration,
@@ -145,8 +144,7 @@ pub(super) fn check_target_engines(
     if missing.is_empty() {
         return warn_of_missing(findings, version, &missing);
     }
-    let risk = describe_missing("server-plugins", version, &missing);
-    findings.add(super::risks::weigh_risk(ctx, risk));
+    findings.add(describe_missing(super::risks::PLUGINS, version, &missing));
 }
 
 /// Checks the mounts of a snapshot for a server of this version.

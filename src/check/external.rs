@@ -6,7 +6,6 @@ use super::Findings;
 use crate::bao::SealStatus;
 use crate::context::internal::{Context, Error, Result};
 use crate::context::{ConsulPrefix, CountedRows, ExternalStorage, Fact, Remedy, bail};
-use crate::model::Finding;
 use crate::platform;
 use crate::platform::config::is_true;
 use crate::storage::{DigestList, SourceState};
@@ -131,7 +130,6 @@ async fn check_registration(ctx: &Context, findings: &mut Findings) -> Result<()
         "clients that use {name}.service.consul or active.{name}.service.consul find no server after the move"
     );
     let hint = "give them another address first, or register the new one in Consul yourself";
-    let risk = Finding::warn(REGISTRATION, why, hint);
-    findings.add(super::risks::weigh_risk(ctx, risk));
+    findings.warn(REGISTRATION, why, hint);
     Ok(())
 }

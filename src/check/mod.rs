@@ -102,6 +102,7 @@ struct Findings {
     list: Vec<Finding>,
     /// The cure that a check has named.
     remedy: Option<Remedy>,
+    risks: risks::OpenRisks,
 }
 
 impl Findings {
@@ -111,6 +112,7 @@ impl Findings {
             observer,
             list,
             remedy: None,
+            risks: risks::OpenRisks::default(),
         }
     }
 
@@ -136,6 +138,7 @@ impl Findings {
     }
 
     fn add(&mut self, finding: Finding) {
+        let finding = self.risks.weigh(finding);
         self.observer.observe(&Event::Check(finding.clone()));
         self.list.push(finding);
     }
@@ -210,6 +213,7 @@ impl Findings {
 /// Also returns the remedy of those that failed.
 pub(crate) async fn run_preflight(ctx: &Context) -> Result<(Checked, Remedy)> {
     let mut findings = Findings::new(ctx.observer.clone());
+    findings.risks = risks::OpenRisks::of(ctx);
     let (mut source, mut snapshot, mut joining) = (None, None, None);
     for group in ctx.checks {
         let findings = &mut findings;

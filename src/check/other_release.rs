@@ -50,7 +50,7 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     let Some(configuration) = check_keys(source, findings, &member, status.t, &[]).await? else {
         return Ok(None);
     };
-    check_target_engines(ctx, findings, &release.version, &configuration);
+    check_target_engines(findings, &release.version, &configuration);
     // During an election a standby does not know its cluster.
     let status = source.node(&member)?.seal_status().await?;
     let cluster_id = status.cluster_id.clone().unwrap_or_default();

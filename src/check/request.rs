@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::cluster::{check_voters, read_data};
 use super::keys::{SHARES, check_threshold, check_token, check_unseal_secret};
-use super::risks::{KEYS_OUT, weigh_risk};
+use super::risks::KEYS_OUT;
 use super::seal::check_plugin_at;
 use super::{Findings, describe_source, reachable};
 use crate::bao::{Node, SealStatus, rotation_path};
@@ -18,7 +18,7 @@ use crate::context::{
     CheckedCluster, KeyRequest, Keys, Namespaces, Request, Source, UNSEAL_NAMESPACE, name_all,
 };
 use crate::files::{explain_tracked, is_volatile};
-use crate::model::{Finding, StorageKind, counted, parse_version};
+use crate::model::{StorageKind, counted, parse_version};
 use crate::platform::config::SHAMIR;
 use crate::platform::{NewSeal, Release, SealStage};
 
@@ -88,8 +88,7 @@ impl Cluster<'_> {
         // Encrypted shares count only once their holders have them.
         if keys.holders.is_empty() && keys.out.parent().is_some_and(is_volatile) {
             let why = format!("a reboot removes {out}, the file of the new shares");
-            let risk = Finding::warn(KEYS_OUT, why, "keep that file in a place that lasts");
-            findings.add(weigh_risk(self.ctx, risk));
+            findings.warn(KEYS_OUT, why, "keep that file in a place that lasts");
         }
         Ok(())
     }
@@ -106,9 +105,7 @@ pub(super) async fn check(
     }
     let (settings, change) = (ctx.settings()?, request.change_at(SealStage::Done));
     let inspected = settings.inspect_for(&change, change.version.is_none());
-    for finding in inspected.await? {
-        findings.add(weigh_risk(ctx, finding));
-    }
+    findings.extend(inspected.await?);
     let members = ctx.platform.members();
     let reached = reachable::check_cluster(ctx, &members, findings).await?;
     let Some((member, leads, status)) = reached else {

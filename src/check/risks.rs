@@ -7,24 +7,37 @@ use crate::context::internal::Context;
 use crate::model::{CheckStatus, Finding};
 
 pub(super) const KEYS_OUT: &str = "keys-out";
+pub(super) const PLUGINS: &str = "server-plugins";
 
 /// The values of `--accept`.
 pub(crate) const RISKS: [&str; 4] = [
     KEYS_OUT,
     "host-seal-reboot",
-    "server-plugins",
+    PLUGINS,
     super::external::REGISTRATION,
 ];
 
-/// Turns the warning of such a check into a failure, unless the operator has accepted it.
-pub(super) fn weigh_risk(ctx: &Context, finding: Finding) -> Finding {
-    let is_risk = finding.status == CheckStatus::Warn && RISKS.contains(&&*finding.id);
-    // A rehearsal has neither clients nor the only keys.
-    if !is_risk || ctx.platform.target().is_local() || ctx.arguments.accepted.contains(&finding.id)
-    {
-        return finding;
+/// Those of these checks that the operator has not accepted.
+#[derive(Default)]
+pub(super) struct OpenRisks(Vec<&'static str>);
+
+impl OpenRisks {
+    pub(super) fn of(ctx: &Context) -> Self {
+        // A rehearsal has neither clients nor the only keys.
+        if ctx.platform.target().is_local() {
+            return Self::default();
+        }
+        let is_open = |id: &&str| ctx.arguments.accepted.iter().all(|it| it != id);
+        Self(RISKS.into_iter().filter(is_open).collect())
     }
-    let Finding { id, hint, .. } = &finding;
-    let hint = format!("{hint}. To continue all the same, add --accept {id}");
-    Finding::fail(id, &finding.message, hint)
+
+    /// Turns the warning of such a check into a failure.
+    pub(super) fn weigh(&self, finding: Finding) -> Finding {
+        let Finding { id, hint, .. } = &finding;
+        if finding.status != CheckStatus::Warn || !self.0.contains(&id.as_str()) {
+            return finding;
+        }
+        let hint = format!("{hint}. To continue all the same, add --accept {id}");
+        Finding::fail(id, &finding.message, hint)
+    }
 }

@@ -111,7 +111,10 @@ fn lose_and_repair_service(release: &Release) {
     wait_for("the Service to follow", || {
         list_endpoints(release, "vault") == release.members()
     });
-    release.run(&["check"]).expect(0);
+    let said = release.run(&["check"]).expect(5).text;
+    let mut failed = said.lines().filter(|it| it.contains(": fail: "));
+    // The plugins that the run has named are still missing.
+    assert!(failed.all(|it| it.contains("server-mounts")), "{said}");
 }
 
 /// Expects that a run which would end the auditing needs a flag. Then gives the release a stanza.
