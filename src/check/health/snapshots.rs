@@ -67,8 +67,14 @@ impl HealthCheck<'_> {
             return Ok(None);
         }
         let asked = self.ctx.node(member)?.lookup_self(&keys.token).await;
+        let hint = match &asked {
+            Err(it) if it.is_failure_of_server() => {
+                "the token may be valid: only a leader can tell"
+            }
+            _ => OTHER_TOKEN,
+        };
         let asked = asked.map_err(|it| format!("{it}: {unknown}"));
-        Ok(found.accept(TOKEN, asked, OTHER_TOKEN).map(|_| keys))
+        Ok(found.accept(TOKEN, asked, hint).map(|_| keys))
     }
 
     /// Reads a snapshot of the member, and keeps no file. Returns the numbers and sizes of its data.
