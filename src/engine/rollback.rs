@@ -56,7 +56,11 @@ impl Engine<'_> {
         checked.map_err(|source| Error::CannotRollBack { source })?;
         let loss = self.check_lost_writes(options).await?;
         let actions = self.actions_to_undo();
-        if actions.is_empty() && self.state().ended_at().is_some() {
+        let has_ended = self.state().ended_at().is_some();
+        // An operation that found nothing to do is still in the way of an earlier run's rollback.
+        let is_in_force =
+            self.plan.operation().profile().marker.is_some() && !self.state().is_rolling_back();
+        if actions.is_empty() && has_ended && !is_in_force {
             return Err(Error::NothingToRollBack);
         }
         if options.dry_run {
@@ -67,6 +71,9 @@ impl Engine<'_> {
             self.start_rollback(options, loss, &actions).await?;
         } else if !self.state().is_rolling_back() {
             // There is nothing to undo: only the records are missing.
+            if has_ended {
+                self.record(Record::resumed(None, None, false))?;
+            }
             self.record(Record::RollingBack {
                 lost_writes: None,
                 why: describe_reason(options, &journal::user_and_host()),
