@@ -1,7 +1,7 @@
 //! Keeps each copy that a cleanup would remove, unless what stays has all its writes.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
@@ -234,7 +234,7 @@ impl KeepLastCopies {
 
     /// Returns how today's data is related to a store that a run has moved aside.
     ///
-    /// `None` if the operator has given its writes up, or has moved their export elsewhere.
+    /// `None` if the operator has given its writes up. An export counts only while it is there.
     fn find_descent(&self, ctx: &Context, run: Uuid) -> Option<Descent> {
         let Some(fate) = self.runs.get(&run) else {
             return Some(Descent::Branch(run));
@@ -243,7 +243,7 @@ impl KeepLastCopies {
         let has_followed = run == ctx.run && ctx.cluster_address.is_some();
         match &fate.lost_writes {
             Some(loss) if *loss == LostWrites::kept() => Some(Descent::Settled),
-            Some(loss) if !loss.export.as_deref().is_some_and(Path::exists) => None,
+            Some(loss) if loss.export.is_none() => None,
             _ if has_followed && ctx.state.is_rolling_back() => Some(Descent::Settled),
             _ if fate.may_abandon => Some(Descent::Branch(run)),
             _ => Some(fate.descent),

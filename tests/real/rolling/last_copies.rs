@@ -112,6 +112,8 @@ fn full_cleanup_without_keys_and_without_a_copy_of_the_run_keeps_the_old_data() 
     let target = TestTarget::with_source(&["--entries=20"]);
     let keys = target.keys_file(&target.token());
     run(&target, &ONE_VOTER).expect_code(0);
+    let other = TestTarget::with_source(&["--entries=1"]);
+    let wrong = other.keys_file(&target.token());
     fs::remove_file(target.work().join("secrets/openbao-unseal.json")).unwrap();
     for file in fs::read_dir(target.work().join("run")).unwrap().flatten() {
         let name = file.file_name().into_string().unwrap();
@@ -120,12 +122,37 @@ fn full_cleanup_without_keys_and_without_a_copy_of_the_run_keeps_the_old_data() 
         }
     }
     let keyring = data(&target, FIRST).join("core/_keyring");
-    run(&target, &["cleanup", "--grace=0s"])
+    run(&target, &["cleanup", "--grace=0s", "--keys-file", &wrong])
         .expect_code(1)
         .expect_words(&["this machine has no copy of the run", "--no-snapshot"]);
     assert!(keyring.exists());
     run(&target, &["cleanup", "--grace=0s", "--keys-file", &keys]).expect_code(0);
     assert!(!keyring.exists());
+}
+
+#[test]
+fn idle_repair_blocks_no_rollback_and_its_store_stays_if_the_export_is_gone() {
+    let target = TestTarget::with_source(&["--entries=20"]);
+    let keys = target.keys_file(&target.token());
+    run(&target, &ONE_VOTER).expect_code(0);
+    put(&target, "later");
+    run(&target, &["repair"]).expect_code(0);
+    let export = target.path("export.snap").display().to_string();
+    let undo = ["rollback", "migrate-raft", "--export", &export];
+    run(&target, &undo)
+        .expect_code(5)
+        .expect_words(&["roll that back first"]);
+    run(&target, &["rollback"]).expect_code(0);
+    run(&target, &undo).expect_code(0);
+
+    fs::remove_file(&export).unwrap();
+    let _ = fs::remove_file(format!("{export}.last"));
+    run(&target, &CLEANUP).expect_code(0);
+    let kept = list_kept(&target);
+    assert!(
+        kept.iter().any(|it| has_secret(it, "later", &keys)),
+        "{kept:?}"
+    );
 }
 
 #[test]
