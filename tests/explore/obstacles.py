@@ -18,7 +18,8 @@ from world import Obstacle, World
 MARK = "BAOCTL_EXPLORE_ISOLATED"
 # The words that tell a person about each, with the member.
 PORT = r"cannot connect to (openbao-\d) at"
-DISK = r"(openbao-\d) has (?:a full volume|0 B free)"
+# A cleanup frees a little of a full disk.
+DISK = r"(openbao-\d) has (?:a full volume|0 B free|(?<=fail: openbao-\d has )[\d.]+ \w+ free)"
 
 
 def run(*words: str | Path) -> None:
