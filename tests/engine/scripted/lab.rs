@@ -360,6 +360,11 @@ impl Lab {
     fn target(&self, faults: &Arc<Faults>) -> OpenTarget {
         let mut target = OpenTarget::new(self.platform(faults), TargetFlags::default());
         target.inputs.clone_from(&self.inputs);
+        // New shares go to a temporary directory, and the scripted mounts have no real types.
+        if self.source.is_some() || self.loaded.runbook.name == "rotate-keys" {
+            let accepted = "keys-out,server-plugins".to_owned();
+            target.inputs.insert("accept".to_owned(), accepted);
+        }
         target.source = self.source.as_ref().map(|world| {
             Arc::new(ScriptedPlatform {
                 run_dir: self.path("run"),

@@ -154,7 +154,7 @@ pub fn mount(kind: &str) -> Mount {
         _ => format!("uuid-of-{kind}"),
     };
     Mount {
-        kind: if kind == "sys" { "system" } else { kind }.to_owned(),
+        kind: kind.to_owned(),
         uuid,
         accessor: String::new(),
         local: false,
