@@ -474,10 +474,10 @@ impl Service for Container {
     async fn log_tail(&self, lines: usize) -> Result<Vec<String>> {
         let (engine, name) = (self.engine, self.name().to_owned());
         let read = move |flags: &[&str]| {
-            let read = output(Command::new(engine).arg("logs").args(flags).arg(&name))?;
-            // The server's errors are in the other stream.
-            let text = [read.stdout, read.stderr].concat();
-            let text = String::from_utf8_lossy(&text);
+            // The server writes errors to both streams, and only one pipe keeps their order.
+            let merged = ["-c", r#"exec "$0" logs "$@" 2>&1"#, engine];
+            let read = output(Command::new("sh").args(merged).args(flags).arg(&name))?;
+            let text = String::from_utf8_lossy(&read.stdout);
             Ok(text.lines().map(str::to_owned).collect::<Vec<_>>())
         };
         blocking(move || match read(&["--tail", &lines.to_string()]) {
