@@ -313,7 +313,8 @@ impl Scripted {
         fs::write(self.files.path("start.sh"), script).unwrap();
         let seal = self.files.path("seal.hcl");
         fs::write(&seal, STATIC.replace("env://SEAL_KEY", key)).unwrap();
-        let words = ["migrate-seal", "--seal", &seal];
+        // The mounted directory is a temporary one.
+        let words = ["migrate-seal", "--seal", &seal, "--accept=host-seal-reboot"];
         self.files.assert_ends(&self.server, &words, code, texts);
         assert_eq!(self.files.read(&self.server), "kept\nraft\n");
     }
