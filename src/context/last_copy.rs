@@ -151,6 +151,10 @@ pub(crate) fn find_run_in(name: &str) -> Option<uuid::Uuid> {
     (0..name.len()).find_map(|from| name.get(from..from + LENGTH)?.parse().ok())
 }
 
+fn find_run_of(file: &Path) -> Option<uuid::Uuid> {
+    find_run_in(file.file_name()?.to_str()?)
+}
+
 /// Lists the names of the snapshots that a run saves of a cluster, and that its cleanup removes.
 pub(crate) fn name_run_snapshots() -> impl Iterator<Item = &'static str> {
     MEMBER_STORES

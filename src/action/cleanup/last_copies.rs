@@ -134,16 +134,10 @@ fn count_if_read<T: Default>(ctx: &Context, what: &str, read: Result<T>) -> Resu
 }
 
 /// Reads `latest.snap`, and the files that no command removes.
-pub(super) async fn read_lasting(ctx: &Context) -> Remaining {
-    let mut remaining = Remaining::default();
-    let lasting = list_lasting_files(ctx.platform.run_dir());
-    for file in [path_of_latest(ctx)].into_iter().chain(lasting) {
-        if let Ok(copy) = CopyContents::read(&file).await {
-            let run = file.file_name().and_then(|it| find_run_in(it.to_str()?));
-            remaining.add(copy, run);
-        }
-    }
-    remaining
+pub(super) async fn read_lasting(ctx: &Context) -> Result<Remaining> {
+    let mut files = vec![path_of_latest(ctx)];
+    files.extend(list_lasting_files(ctx.platform.run_dir()));
+    blocking(move || -> Result<_> { Ok(Remaining::read(&files)) }).await
 }
 
 /// Renames those snapshots of a run that must stay, and returns their new names.
@@ -203,7 +197,7 @@ impl KeepLastCopies {
     }
 
     async fn read_remaining(&self, ctx: &Context) -> Result<Remaining> {
-        let mut remaining = read_lasting(ctx).await;
+        let mut remaining = read_lasting(ctx).await?;
         remaining.has_unread_source = has_unread_source(ctx).await.unwrap_or(false);
         for (run, fate) in &self.runs {
             let exports = fate.lost_writes.iter().flat_map(|it| &it.export);

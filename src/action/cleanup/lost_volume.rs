@@ -14,7 +14,9 @@ use crate::action::prelude::*;
 use crate::action::support::rolling::find_leader;
 use crate::context::last_copy::{Descent, name_run_snapshots};
 
-/// Removes them if their cluster still serves, and a new snapshot of it has their writes.
+/// Removes them if their cluster still serves, and a new snapshot of it has each of their entries.
+///
+/// Raft indexes prove nothing here: after that loss, an older backup may have been restored by hand.
 pub(crate) struct RemoveEarlierCopies {
     /// The id, the cluster id and the directory of each run.
     pub(crate) runs: Vec<(Uuid, String, PathBuf)>,
@@ -59,13 +61,14 @@ impl Action for RemoveEarlierCopies {
     }
 
     async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {
-        let mut stays = read_lasting(ctx).await;
+        let (mut stays, mut copies) = (read_lasting(ctx).await?, Vec::new());
         for (run, directory) in self.list_runs(ctx).await? {
             let files = name_run_snapshots().map(|it| directory.join(it));
             let files = files.filter(|it| it.is_file()).collect();
-            let kept = keep_snapshots(ctx, (run, Descent::Earlier), files, &mut stays).await?;
+            let kept = keep_snapshots(ctx, (run, Descent::Branch(run)), files, &mut stays).await?;
             name_kept(ctx, &kept);
+            copies.extend(list_copies_in(directory));
         }
-        remove_copies(&self.list(ctx).await?)
+        remove_copies(&copies)
     }
 }

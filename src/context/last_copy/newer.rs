@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 
 use super::{
-    CopyContents, Descent, Remaining, find_run_in, list_lasting_files, list_run_directories,
-    name_run_snapshots,
+    CopyContents, Descent, Remaining, find_run_in, find_run_of, list_lasting_files,
+    list_run_directories, name_run_snapshots,
 };
 use crate::context::internal::{Context, Result, blocking};
 use crate::context::{GivenUpFiles, KnownBackup, ensure};
@@ -136,12 +136,8 @@ pub(crate) async fn list_newer_copies(ctx: &Context, snapshot: &Path) -> Result<
             return Ok(Vec::new());
         }
         copies.sort_by_key(|it| std::cmp::Reverse(it.1.contents.index));
-        let (given, mut remaining) = (DatedCopy::read(&snapshot)?, Remaining::default());
-        for file in list_lasting_files(&run_dir) {
-            if let Ok(lasting) = CopyContents::read_now(&file) {
-                remaining.add(lasting, None);
-            }
-        }
+        let given = DatedCopy::read(&snapshot)?;
+        let mut remaining = Remaining::read(&list_lasting_files(&run_dir));
         let mut newer = Vec::new();
         for (place, copy) in copies {
             if copy.is_newer_than(&given)? && !remaining.covers(&copy.contents, Descent::Earlier)? {
@@ -176,7 +172,7 @@ pub(crate) async fn keep_newer_copies(ctx: &Context, snapshot: &Path) -> Result<
     }
     // An earlier process may have kept some.
     let mut files = list_lasting_files(ctx.platform.run_dir());
-    files.retain(|it| it.file_name().and_then(|it| find_run_in(it.to_str()?)) == Some(ctx.run));
+    files.retain(|it| find_run_of(it) == Some(ctx.run));
     Ok(GivenUpFiles(
         files.iter().map(|it| it.display().to_string()).collect(),
     ))

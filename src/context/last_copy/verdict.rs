@@ -1,8 +1,10 @@
 //! Decides whether what stays has all writes of a copy.
 
+use std::path::PathBuf;
+
 use uuid::Uuid;
 
-use super::CopyContents;
+use super::{CopyContents, find_run_of};
 use crate::context::internal::Result;
 use crate::storage::key::is_of_clients;
 
@@ -27,6 +29,15 @@ pub(crate) struct Remaining {
 }
 
 impl Remaining {
+    /// Reads these files. One that cannot be read does not count.
+    pub(crate) fn read(files: &[PathBuf]) -> Self {
+        let read = |it: &PathBuf| Some((CopyContents::read_now(it).ok()?, find_run_of(it)));
+        Self {
+            copies: files.iter().filter_map(read).collect(),
+            has_unread_source: false,
+        }
+    }
+
     pub(crate) fn add(&mut self, copy: CopyContents, saved_by: Option<Uuid>) {
         self.copies.push((copy, saved_by));
     }
