@@ -13,6 +13,8 @@ const OPEN_LIMIT: Duration = Duration::from_mins(2);
 
 /// The fault of a member whose controller has not created it yet.
 pub(super) const NOT_TRIED: &str = "it cannot start before those ahead of it";
+/// The fault of a member that had no store, and is getting one from the leader by itself.
+pub(super) const IS_JOINING: &str = "it had no store, and has only begun to join";
 
 /// Gives a release that was set back its configuration on Raft. Returns the operator's task.
 pub(super) async fn return_to_raft(ctx: &Context, armed: &Armed) -> Result<Option<String>> {
@@ -152,6 +154,7 @@ pub(super) async fn open_members(
             Ok(Err(error @ Error::Platform(crate::platform::Error::Cluster { .. }))) => {
                 return Err(error);
             }
+            Ok(Err(Error::Node(error))) if error.is_awaiting_data() => IS_JOINING.to_owned(),
             Ok(Err(error)) => error.to_string(),
             Err(_) => "it does not start, or stays sealed".to_owned(),
         };
