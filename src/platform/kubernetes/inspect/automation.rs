@@ -117,13 +117,13 @@ fn judge_backup_jobs(jobs: &[BackupJob], on_raft: bool) -> Finding {
             BackupMethod::Volume => (
                 "copies the data volume",
                 Some(format!(
-                    "unless {name} is suspended, the run starts it once before the outage. After the migration, let it run `bao operator raft snapshot save FILE`: copied files of a running Raft server cannot be restored"
+                    "unless {name} is suspended, the run starts it once before the outage. After the migration, let it run `bao operator raft snapshot save FILE` on the leader: copied files of a running Raft server cannot be restored"
                 )),
             ),
             BackupMethod::Status => (
                 "makes no backup: it only asks for the status of the server",
                 Some(format!(
-                    "after the migration, let {name} run `bao operator raft snapshot save FILE`"
+                    "after the migration, let {name} run `bao operator raft snapshot save FILE` on the leader"
                 )),
             ),
             BackupMethod::Unknown => (
