@@ -13,8 +13,10 @@ use super::origin::Origin;
 use crate::bao::{Mount, Node};
 use crate::context::internal::Result;
 use crate::context::{Configuration, MountedPlugin, Namespaces, UNSEAL_NAMESPACE, name_all};
-use crate::model::{Finding, StorageKind, parse_version, quote};
+use crate::model::{StorageKind, parse_version, quote};
 use crate::storage::barrier::contents::PluginUse;
+
+const ID: &str = "server-engines";
 
 /// One of the two kinds of plugin that a mount table names.
 struct Kind {
@@ -141,10 +143,7 @@ pub(super) fn check_target_engines(
         return refuse_removed(findings, version, &removed);
     }
     let missing = find_missing(configuration, has_removed);
-    if missing.is_empty() {
-        return warn_of_missing(findings, version, &missing);
-    }
-    findings.add(describe_missing(super::risks::PLUGINS, version, &missing));
+    warn_of_missing(findings, super::risks::PLUGINS, version, &missing);
 }
 
 /// Checks the mounts of a snapshot for a server of this version.
@@ -177,7 +176,7 @@ pub(super) fn check_stored_engines(
         }
     }
     if removed.is_empty() {
-        warn_of_missing(findings, version, &missing);
+        warn_of_missing(findings, ID, version, &missing);
     } else {
         refuse_removed(findings, version, &removed);
     }
@@ -187,7 +186,7 @@ fn refuse_removed(findings: &mut Findings, version: &str, removed: &[String]) {
     let why = format!("not built into OpenBao {version}: {}", removed.join(", "));
     let hint =
         "install the empty release with the newest OpenBao 2.6, and repeat the command".to_owned();
-    findings.fail("server-engines", why, hint);
+    findings.fail(ID, why, hint);
 }
 
 /// Describes a mount whose plugin OpenBao 2.7 does not find, with the cure if it is registered.
@@ -233,10 +232,9 @@ pub(super) async fn check_upgraded_engines(
     mut namespaces: Namespaces,
     findings: &mut Findings,
 ) -> Result<()> {
-    let id = "server-engines";
     let passed = format!("OpenBao {version} loses no engine and no auth method");
     if StorageKind::File.is_served_by(version) {
-        findings.pass(id, passed);
+        findings.pass(ID, passed);
         return Ok(());
     }
     let mounts = namespaces.read_mounts(node, token).await?;
@@ -261,10 +259,10 @@ pub(super) async fn check_upgraded_engines(
         (name_all(unread, &namespaces.unread), unlock),
     ];
     if problems.iter().all(|it| it.0.is_none()) {
-        findings.pass(id, passed);
+        findings.pass(ID, passed);
     }
     for (found, hint) in problems.into_iter().filter_map(|it| Some((it.0?, it.1))) {
-        findings.fail(id, found, hint);
+        findings.fail(ID, found, hint);
     }
     Ok(())
 }
@@ -272,23 +270,18 @@ pub(super) async fn check_upgraded_engines(
 /// Warns of mounts that this version of OpenBao keeps, but cannot serve by itself.
 pub(super) fn check_engines(findings: &mut Findings, version: &str, configuration: &Configuration) {
     let missing = find_missing(configuration, StorageKind::File.is_served_by(version));
-    warn_of_missing(findings, version, &missing);
+    warn_of_missing(findings, ID, version, &missing);
 }
 
-fn warn_of_missing(findings: &mut Findings, version: &str, missing: &[String]) {
-    let id = "server-engines";
+fn warn_of_missing(findings: &mut Findings, id: &str, version: &str, missing: &[String]) {
     if missing.is_empty() {
         let found = format!("OpenBao {version} has every engine and auth method");
-        return findings.pass(id, found);
+        return findings.pass(ID, found);
     }
-    findings.add(describe_missing(id, version, missing));
-}
-
-fn describe_missing(id: &str, version: &str, missing: &[String]) -> Finding {
     let why = format!("not built into OpenBao {version}: {}", missing.join(", "));
     let hint = "their data is kept, but their clients get a 404 until each member has the plugin and it is registered: \
          github.com/openbao/openbao-plugins";
-    Finding::warn(id, why, hint)
+    findings.warn(id, why, hint);
 }
 
 #[cfg(test)]

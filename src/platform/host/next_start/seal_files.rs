@@ -35,7 +35,9 @@ pub(super) fn check(
     let new = Object::parse(change.seal.as_ref().map_or("", |it| &it.0.stanza))?;
     let mut findings = Vec::new();
     for (seal, is_new) in [(&new, true), (now, false)] {
-        findings.extend(check_seal(server, seal, is_new, change)?);
+        if seal.blocks(&["seal"]).next().is_some() {
+            findings.extend(check_seal(server, seal, is_new, change)?);
+        }
     }
     Ok(findings)
 }
