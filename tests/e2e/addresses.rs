@@ -5,6 +5,7 @@ use serde_json::json;
 use crate::cluster::{cluster, wait_for};
 use crate::operator::CommandOutput;
 use crate::release::Release;
+use crate::rollback::expect_rolled_back;
 
 /// An object in Git with the address of a client. `NAMESPACE` is the release's.
 pub const PAYMENTS: &str = "\
@@ -73,6 +74,17 @@ pub fn add_service_of_follower(release: &Release) {
     let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "readers"},
         "spec": {"selector": selector, "ports": [{"port": 8200}]}});
     cluster().apply(&release.namespace, &service.to_string());
+}
+
+/// Gives such a Service clients. The rollback then returns to the old storage, and fails for them.
+pub fn expect_rollback_fails_for_lost_clients(release: &Release) {
+    add_service_of_follower(release);
+    let has_clients = json!({"spec": {"type": "NodePort"}}).to_string();
+    release.kubectl(&["patch", "service/readers", "-p", &has_clients]);
+    let rollback = release.with_consent(&["rollback", "--lose-writes"]);
+    let named = ["its NodePort, selects no pod"];
+    expect_words(&release.run(&rollback).expect(1), &named);
+    expect_rolled_back(release);
 }
 
 /// Expects that the report of the rollback names that Service, and `check` once it is gone.

@@ -9,7 +9,7 @@ use crate::figures::Figures;
 use crate::migration::FAST;
 use crate::release::{Kind, PLAIN, Release};
 
-const CRON_JOB: &str = "cronjob/openbao-raft-backup";
+pub const CRON_JOB: &str = "cronjob/openbao-raft-backup";
 const SCHEDULE: [&str; 4] = ["backup", "--schedule=yearly", "--keep=1", "--json"];
 
 fn run(release: &Release, words: &[&str]) -> Value {
@@ -151,8 +151,11 @@ pub fn full_schedule_with_tls_survives_kills_and_a_new_leader_and_goes_to_git() 
     });
     assert!(fetch(&release) > before);
     let (directory, name) = before.rsplit_once('/').unwrap();
-    let removed = release.run(&["backup", directory, &format!("--fetch={name}")]);
-    assert!(removed.expect(1).text.contains("the PVC has: scheduled-"));
+    // No later job removes the snapshot that baoctl has verified.
+    let verified = format!("--fetch={name}");
+    release.run(&["backup", directory, &verified]).expect(0);
+    let missing = release.run(&["backup", directory, "--fetch=20010101"]);
+    assert!(missing.expect(1).text.contains("the PVC has: scheduled-"));
     let removed = run(&release, &["backup", "--schedule=off", "--yes", "--json"]);
     assert!(
         removed["result"].to_string().contains("the login stays"),

@@ -6,6 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use serde_json::{Value, json};
 
 use crate::cluster::{cluster, expect_success, wait_for};
+use crate::faults::run_without_rollback;
 use crate::figures::Figures;
 use crate::migration::MIGRATE;
 use crate::release::{Kind, PLAIN, Release};
@@ -146,8 +147,7 @@ pub fn full_rollback_serves_clients_while_helm_fails() -> Figures {
         "jsonpath={.items[*].spec}",
     ];
     let before = release.kubectl(&objects);
-    let stop = [&MIGRATE[..], &["--no-rollback"]].concat();
-    let failed = release.run(&release.with_consent(&stop));
+    let failed = run_without_rollback(&release, &MIGRATE);
     assert!(
         failed.code > 0 && failed.text.contains("broken for good"),
         "{}",
@@ -257,7 +257,7 @@ pub fn full_refused_write_is_found_or_rolled_back() -> Figures {
         "{}",
         failed.text
     );
-    release.run(&release.with_consent(&["rollback"])).expect(0);
+    failed.expect(1);
     expect_rolled_back(&release);
     Figures::default()
 }

@@ -44,7 +44,7 @@ pub fn full_two_servers_on_postgresql_move_and_roll_back() -> Figures {
 
     run(&release, &[&migrate[..], &["--until=test-keys"]].concat()).expect(0);
     database.query(include_str!("../cluster/noise.sql"));
-    let text = run(&release, &["resume"]).text;
+    let text = run(&release, &["resume", "--no-rollback"]).text;
     assert!(text.contains("two copies of the storage differ"), "{text}");
     database.query("drop function noise cascade; delete from openbao_kv_store where key = 'noise'");
     roll_back(&release, "postgresql", &["rollback"]);

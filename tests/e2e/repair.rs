@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use crate::accidents::lose_disk;
 use crate::api::runtime;
+use crate::backup;
 use crate::client::Client;
 use crate::cluster::{cluster, wait_for};
 use crate::figures::Figures;
@@ -114,6 +115,25 @@ pub fn damaged_store_and_two_lost_disks_are_repaired() -> Figures {
         outage: None,
         client,
     }
+}
+
+/// A scheduled snapshot may have writes that the last store lacks.
+pub fn full_repair_needs_the_scheduled_snapshots_or_a_flag() -> Figures {
+    let release = Release::install("repair-unfetched", PLAIN);
+    run(&release, &["migrate-raft", "--runbook=migrate-raft-direct"]);
+    backup::schedule(&release);
+    backup::await_next(&release);
+    // No node admits a pod of the job with this setting, nor the one that reads its volume.
+    let pod = json!({"securityContext": {"sysctls": [{"name": "kernel.msgmax", "value": "9"}]}});
+    let patch = json!({"spec": {"jobTemplate": {"spec": {"template": {"spec": pod}}}}});
+    release.kubectl(&["patch", backup::CRON_JOB, "-p", &patch.to_string()]);
+    lose_followers(&release);
+    let refused = release.run(&release.with_consent(&["repair"])).expect(5);
+    let why = "the scheduled snapshots are not compared with the stores";
+    assert!(refused.text.contains(why), "{}", refused.text);
+    run(&release, &["repair", "--lose-writes"]);
+    release.verify();
+    Figures::default()
 }
 
 /// Applies the values from before the migration again, as Terraform or helmfile would.
@@ -268,8 +288,14 @@ pub fn full_repair_of_members_that_start_in_order_survives_kills_and_a_rollback(
     let release = Release::install("repair-ordered", Kind { overlays, ..PLAIN });
     await_serving(&release);
     let client = Client::start(&release);
+    let write = |value: u8| {
+        let api = release.api(&release.member(0));
+        api.put("secret/changed", &json!({"v": value}));
+    };
+    write(1);
     damage_store(&release, &release.member(1));
     repair_as_printed(&release, "1 joined again");
+    write(2);
     step_down_first(&release);
     lose_followers(&release);
     run(&release, &["repair", "--until=recover"]);
@@ -302,6 +328,8 @@ pub fn full_repair_of_members_that_start_in_order_survives_kills_and_a_rollback(
     let said = release.run(&cleanup).expect(0).text;
     assert!(!said.contains("copies of the data stay in"), "{said}");
     assert_eq!(count_kept(), 0);
+    // Nothing shows that today's value of that secret is the later one.
+    assert!(said.contains("stays: it has writes"), "{said}");
     Figures::default()
 }
 

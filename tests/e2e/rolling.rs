@@ -20,6 +20,11 @@ pub fn await_serving(release: &Release) {
         let found = release.members().map(|it| release.health_status(&it));
         found.contains(&Some(200)) && found.iter().all(|it| matches!(it, Some(200 | 429 | 473)))
     });
+    // Until a standby has reached its leader it redirects, to a name that only pods resolve.
+    wait_for("each member to answer clients", || {
+        let ask = |it: &String| release.api(it).get("auth/token/lookup-self").0;
+        release.members().iter().all(|it| ask(it) != 0)
+    });
     wait_for("three voters", || {
         let api = release.api(&release.member(0));
         let peers = api.get("sys/storage/raft/configuration").1;

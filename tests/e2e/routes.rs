@@ -195,6 +195,7 @@ pub fn full_operator_migrate_with_path_probe() -> Figures {
     let figures = verify_migration(&release, &output);
     release.expect_hook_unseals();
     release.verify();
+    addresses::expect_rollback_fails_for_lost_clients(&release);
     Figures {
         client: Some(client),
         ..figures

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::wait_for;
 use crate::direct::DIRECT;
+use crate::faults::run_without_rollback;
 use crate::figures::Figures;
 use crate::migration::{RESUME, verify_migration};
 use crate::release::{PLAIN, Release};
@@ -35,11 +36,15 @@ impl Release {
         self.kubectl(&["get", "secret/openbao-unseal", template])
     }
 
-    fn unseal_source_and_write(&self, share: &str, written: &Value) {
+    fn unseal_source(&self, share: &str) {
         let api = self.api(&self.member(0));
         api.put("sys/unseal", &json!({"key": share.trim()}));
         wait_for("the source to serve", || api.get("sys/health").0 == 200);
-        api.put(LATE, written);
+    }
+
+    fn unseal_source_and_write(&self, share: &str, written: &Value) {
+        self.unseal_source(share);
+        self.api(&self.member(0)).put(LATE, written);
     }
 
     fn read_status(&self) -> String {
@@ -86,6 +91,30 @@ pub fn full_write_to_a_source_that_others_unsealed_survives() -> Figures {
     verify_migration(&release, &output)
 }
 
+/// Others unseal the server on Raft too, so it may have writes of its own, and the run continues.
+pub fn full_missed_writes_fail_a_run_that_has_ended_and_outlast_its_cleanup() -> Figures {
+    let release = Release::install("direct-missed", PLAIN);
+    let (share, source) = (release.read_share(), release.member(0));
+    let direct = include_str!("../../runbooks/migrate-raft-direct.yaml");
+    release.pause_before(direct, "migrate", "replace-source");
+    release.unseal_source_and_write(&share, &json!({"on": "the old storage"}));
+    release.kubectl(&["delete", "pod", &source]);
+    wait_for("a sealed server on Raft", || {
+        release.health_status(&source) == Some(503)
+    });
+    release.unseal_source(&share);
+    let ended = release.run(&release.with_consent(&RESUME)).expect(1);
+    let task = "to do: the new cluster lacks what openbao-0 wrote";
+    assert!(ended.summary().to_string().contains(task), "{}", ended.text);
+
+    let cleanup = release.with_consent(&["cleanup", "--grace=0s"]);
+    let said = release.run(&cleanup).expect(0).text;
+    assert!(said.contains("has writes from after the seal"), "{said}");
+    let keyring = "/openbao/data/core/_keyring";
+    release.kubectl(&["exec", &source, "--", "test", "-e", keyring]);
+    Figures::default()
+}
+
 /// The nine steps close the Services with the switch.
 pub fn full_unsealed_source_keeps_its_clients_or_the_closed_services_are_named() -> Figures {
     let release = Release::install("nine-unsealed", PLAIN);
@@ -96,8 +125,7 @@ pub fn full_unsealed_source_keeps_its_clients_or_the_closed_services_are_named()
         release.pause_before(nine_steps, "switch", action);
         let written = json!({"before": action});
         release.unseal_source_and_write(&share, &written);
-        let stop = [&RESUME[..], &["--no-rollback"]].concat();
-        let refused = release.run(&release.with_consent(&stop)).expect(1);
+        let refused = run_without_rollback(&release, &RESUME).expect(1);
         let why = format!("{action}: openbao-0 was unsealed during the run");
         assert!(refused.text.contains(&why), "{}", refused.text);
         let pods = [

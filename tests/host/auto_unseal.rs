@@ -22,7 +22,7 @@ pub fn transit_stanza(host: &str) -> String {
 }
 
 /// Starts a machine whose server has this seal, after `prepare` has run.
-fn start_host(name: &str, prepare: &str, stanza: &str) -> Container {
+pub fn start_host(name: &str, prepare: &str, stanza: &str) -> Container {
     let host = Container::boot(name, &["--cap-add=SYS_ADMIN,NET_ADMIN,SYS_PTRACE"]);
     host.shell(&format!("EMPTY=1\n{}", include_str!("install.sh")));
     host.shell(&format!(

@@ -4,6 +4,7 @@ use std::fs;
 
 use serde_json::Value;
 
+use crate::auto_unseal::{STATIC, start_host};
 use crate::backup::baoctl;
 use crate::cluster::Machines;
 use crate::machine::{Container, NEWER_BAO, assert_ends, run};
@@ -101,6 +102,8 @@ fn full_three_machines_are_restored_through_a_rollback_and_kills() {
     }
     all.baoctl(&["resume"]);
     all.assert_one_cluster();
+    assert_ends(&all.command(&["check"]), 5, &["there is no token"]);
+    fs::write(&keys, with_token.to_string()).unwrap();
     all.baoctl(&["check"]);
     first.shell("test ! -e /var/lib/baoctl/snapshot-to-restore");
 }
@@ -213,4 +216,24 @@ fn full_timer_saves_after_an_overwrite_without_its_login_and_after_each_rollback
     }
     host.shell(&format!("mv /usr/bin/tar /root/tar; ! {save}"));
     baoctl(host, "check", 0, &["its last job has failed"]);
+}
+
+#[test]
+fn full_restore_that_ends_the_auditing_needs_its_flag_with_shares_and_with_a_seal() {
+    for host in [
+        &Container::host("audit"),
+        &start_host("audit-seal", ":", STATIC),
+    ] {
+        run(&host.command(&MIGRATE));
+        baoctl(host, "backup /root/saved", 0, &[]);
+        host.shell(&format!(
+            "systemctl stop openbao; find /opt/openbao/data -mindepth 1 -delete; rm -r /var/lib/baoctl
+             sed -i /UNSEAL/d /etc/openbao/openbao.env; sed -i /^audit/d /etc/openbao/openbao.hcl; {START}"
+        ));
+        let restore = format!("restore /root/saved/*.snap {CONSENT}");
+        let refusal = ["the release declares no audit device", "--lose-audit"];
+        baoctl(host, &restore, 5, &refusal);
+        baoctl(host, &format!("{restore} --lose-audit"), 0, &[]);
+        assert_serves(host, "raft");
+    }
 }
