@@ -14,7 +14,7 @@ const OPEN_LIMIT: Duration = Duration::from_mins(2);
 /// The fault of a member whose controller has not created it yet.
 pub(super) const NOT_TRIED: &str = "it cannot start before those ahead of it";
 /// The fault of a member that had no store, and is getting one from the leader by itself.
-pub(super) const IS_JOINING: &str = "it had no store, and has only begun to join";
+pub(super) const IS_JOINING: &str = "it had no store, and has only started to join";
 
 /// Gives a release that was set back its configuration on Raft. Returns the operator's task.
 pub(super) async fn return_to_raft(ctx: &Context, armed: &Armed) -> Result<Option<String>> {
