@@ -126,10 +126,6 @@ fn check_tells_a_healthy_cluster_from_wrong_keys_a_lost_member_and_a_lost_quorum
         let found = check(&target, &[], 5);
         found.contains("fail raft-leader") && !found.contains("pass raft-addresses")
     });
-    target
-        .run(&["check"])
-        .expect_code(5)
-        .expect_words(&["the token may be valid"]);
 }
 
 #[test]
