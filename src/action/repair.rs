@@ -250,7 +250,10 @@ impl Action for Repair {
             return Ok(task
                 .unwrap_or_else(|| "no scratch node and no token of the run is left".to_owned()));
         }
-        let gone = ctx.list_gone().into_iter().map(|it| (it, NAMED_GONE));
+        let gone = ctx
+            .list_gone()
+            .into_iter()
+            .map(|it| (it, Breakage::NamedGone));
         let broken = small_cures::open_members(ctx, &gone.collect(), &armed).await?;
         start_dependents(ctx, &armed).await?;
         if ctx.is_overwrite() {

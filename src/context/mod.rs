@@ -86,9 +86,7 @@ pub use run_context::{
     DATA_ACTIONS, JOIN_CLUSTER, Marker, Readiness, RepositorySource, STORE_KEYS, SnapshotSource,
 };
 pub(crate) use schedule::{FollowedSchedule, ScheduleBranch, ScheduleTask, TriedSchedule};
-pub(crate) use situation::{
-    Cure, DAMAGED_STORE, Fault, NAMED_GONE, Problem, SPARE_BYTES, Situation, diagnose,
-};
+pub(crate) use situation::{Breakage, Cure, Fault, Problem, SPARE_BYTES, Situation, diagnose};
 pub use source_server::{NO_FILE_STORAGE, SourceServer, lacks_file_storage};
 pub(crate) use stores::{LeftBehind, VolumeStores};
 pub(crate) use survey::{

@@ -29,7 +29,7 @@ pub(crate) struct Diagnosis {
     /// The members that the run can stop.
     pub(crate) members: Vec<String>,
     /// The fault of each member that has one.
-    pub(crate) broken: BTreeMap<String, String>,
+    pub(crate) broken: BTreeMap<String, super::Breakage>,
     /// The stores that can be read; none if there is a leader.
     pub(crate) stores: Vec<MemberStore>,
     /// The last transaction of each store and log, when they were read.

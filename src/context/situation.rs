@@ -1,5 +1,6 @@
 //! Turns a survey into the situation of a cluster and its remedy. It reads nothing and calls nothing.
 
+mod breakage;
 mod fault;
 mod kept_cluster;
 #[cfg(test)]
@@ -9,16 +10,13 @@ use std::collections::BTreeMap;
 
 use itertools::Itertools;
 
+pub(crate) use self::breakage::Breakage;
 pub(crate) use self::fault::{Cure, Fault, Problem, SPARE_BYTES};
 use self::kept_cluster::{KeptCluster, has_data};
 use super::internal::{Error, Result};
 use super::survey::{MemberSurvey, ProcessState, Survey};
 use super::{Remedy, format_gone};
 use crate::model::quote;
-
-/// Reasons for which a repair does not start a member.
-pub(crate) const NAMED_GONE: &str = "--gone names it";
-pub(crate) const DAMAGED_STORE: &str = "its store is damaged";
 
 /// What a survey means.
 #[derive(Debug, Clone, Default)]
@@ -101,21 +99,21 @@ impl Survey {
     }
 
     /// Returns the members without a store, and why, if the stores of the others show that no election can be won.
-    pub(crate) fn list_lost_majority(&self, gone: &[String]) -> Option<BTreeMap<String, String>> {
+    pub(crate) fn list_lost_majority(&self, gone: &[String]) -> Option<BTreeMap<String, Breakage>> {
         let (mut lost, mut lost_ids, mut stores) = (BTreeMap::new(), gone.to_vec(), Vec::new());
         for it in &self.members {
             let why = match (&it.process, &it.store) {
                 (ProcessState::Active, _) => return None,
-                _ if gone.contains(&it.name) => NAMED_GONE,
+                _ if gone.contains(&it.name) => Breakage::NamedGone,
                 (_, Some(store)) => {
                     stores.push(store);
                     continue;
                 }
-                (ProcessState::Down, None) if it.has_damaged_store => DAMAGED_STORE,
-                (ProcessState::Down | ProcessState::Empty, None) => "it has no store",
+                (ProcessState::Down, None) if it.has_damaged_store => Breakage::DamagedStore,
+                (ProcessState::Down | ProcessState::Empty, None) => Breakage::NoStore,
                 (_, None) => return None,
             };
-            lost.insert(it.name.clone(), why.to_owned());
+            lost.insert(it.name.clone(), why);
             // Without an id its volume was not read.
             lost_ids.push(it.raft_id.clone()?);
         }

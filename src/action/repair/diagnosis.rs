@@ -77,8 +77,8 @@ async fn open_and_observe(
     // A controller has tried to start those already, and waits for minutes before its next try.
     let has_failed = |it: &MemberSurvey| it.has_damaged_store && ctx.platform.has_controller();
     let damaged = survey.members.into_iter().filter(has_failed);
-    let damaged = damaged.map(|it| (it.name, DAMAGED_STORE));
-    let named = gone.into_iter().map(|it| (it, NAMED_GONE));
+    let damaged = damaged.map(|it| (it.name, Breakage::DamagedStore));
+    let named = gone.into_iter().map(|it| (it, Breakage::NamedGone));
     found.broken = open_members(ctx, &damaged.chain(named).collect(), armed).await?;
     if 2 * found.broken.len() < found.members.len() && ctx.cluster_address.is_none() {
         let _ = await_leader(ctx).await;
@@ -103,7 +103,7 @@ async fn add_faults(
             Problem::Lags if !is_known => {
                 let symptom = format!("{fault}, also after a restart");
                 let why = blame_follower(ctx, &fault.member, &symptom, armed).await?;
-                found.broken.insert(name, why);
+                found.broken.insert(name, why.into());
                 continue;
             }
             Problem::FalseLeader => ensure!(is_known, "{fault}, also after a restart"),
@@ -115,7 +115,7 @@ async fn add_faults(
         if situation.leader.as_ref() == Some(&fault.member) {
             of_leader = Some(why);
         } else {
-            found.broken.insert(name, why);
+            found.broken.insert(name, why.into());
         }
     }
     Ok(of_leader)
@@ -188,7 +188,7 @@ async fn examine_with_leader(
     };
     found
         .broken
-        .insert(ctx.platform.node_id(leader.name())?, why.clone());
+        .insert(ctx.platform.node_id(leader.name())?, why.clone().into());
     if !replace_leader(ctx, leader, &why, found, armed).await? {
         examine_served_data(ctx, leader.name(), found).await?;
         decrypt_newest(ctx, found, armed).await?;

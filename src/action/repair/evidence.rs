@@ -6,11 +6,9 @@
 use std::path::{Path, PathBuf};
 
 use super::leader::find_leader;
-use super::small_cures::{IS_JOINING, NOT_TRIED};
 use super::stores::{fetch_files, save_files};
 use crate::action::prelude::*;
 use crate::action::support::opening::{is_closed_to, read_file};
-use crate::action::support::rolling::IS_EMPTY;
 use crate::files::remove_file;
 use crate::storage::raft_store::read_transaction;
 use crate::storage::{SnapshotReader, is_damaged_log, read_raft_tls};
@@ -27,20 +25,23 @@ pub(super) async fn blame_closed_members(ctx: &Context, found: &mut Diagnosis) -
         };
         // The operator gives up all stores, perhaps because no key opens them.
         let is_given_up = ctx.is_overwrite() && ctx.reports(member, |_| true).await?;
-        let needs_no_evidence = [NAMED_GONE, DAMAGED_STORE, NOT_TRIED, IS_JOINING];
-        if is_given_up || needs_no_evidence.contains(&fault.as_str()) {
+        if is_given_up || !fault.needs_evidence() {
             continue;
         }
         let evidence = examine_closed(ctx, member).await;
         remove_file(&ctx.file(CLUSTER_SNAPSHOT))?;
-        // An empty member joins by itself as soon as the others have a leader, and then has files.
-        if fault.ends_with(IS_EMPTY) && ctx.reports(member, |it| it.initialized).await? {
-            IS_JOINING.clone_into(fault);
+        // An empty member joins by itself as soon as the others have a leader, also while its
+        // files are read. So this is asked after the reading, whose result is outdated then.
+        if *fault == Breakage::Empty && ctx.reports(member, |it| it.initialized).await? {
+            *fault = Breakage::Joining;
             continue;
         }
-        let symptom = fault.lines().next().unwrap_or_default();
+        let words = fault.to_string();
+        let symptom = words.lines().next().unwrap_or_default();
         let symptom = format!("{name} does not serve: {symptom}");
-        *fault = require(ctx, member, evidence, (&symptom, "Correct that")).await?;
+        *fault = require(ctx, member, evidence, (&symptom, "Correct that"))
+            .await?
+            .into();
     }
     Ok(())
 }

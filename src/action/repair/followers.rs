@@ -4,7 +4,6 @@ use super::diagnosis::check_gone;
 use super::evidence::blame_follower;
 use super::list_lost_machines;
 use super::sealed_entries::try_seal;
-use super::small_cures::NOT_TRIED;
 use super::stores::save_store;
 use crate::action::prelude::*;
 use crate::action::support::opening::save_member;
@@ -74,7 +73,10 @@ pub(super) async fn examine_followers(
         let id = read_raft_id(ctx, member).await?;
         let fault = if known.contains(name) {
             // One that waits for others starts with its own store, once they have joined.
-            found.broken.remove(name).filter(|it| it != NOT_TRIED)
+            let fault = found.broken.remove(name);
+            fault
+                .filter(|it| *it != Breakage::NotTried)
+                .map(String::from)
         } else if health.up.contains(&id) {
             match save_member(ctx, member, &keys).await {
                 Ok(snapshot) => match try_seal(ctx, (name, &snapshot), &mut seal).await {
@@ -94,7 +96,9 @@ pub(super) async fn examine_followers(
         if member == leader.name() {
             of_leader = fault;
         } else {
-            found.broken.extend(fault.map(|it| (name.clone(), it)));
+            found
+                .broken
+                .extend(fault.map(|it| (name.clone(), it.into())));
         }
     }
     remove_file(&ctx.file(CLUSTER_SNAPSHOT))?;

@@ -11,11 +11,6 @@ use crate::bao::SealStatus;
 /// Time for a member to start and be unsealed.
 const OPEN_LIMIT: Duration = Duration::from_mins(2);
 
-/// The fault of a member whose controller has not created it yet.
-pub(super) const NOT_TRIED: &str = "it cannot start before those ahead of it";
-/// The fault of a member that had no store, and is getting one from the leader by itself.
-pub(super) const IS_JOINING: &str = "it had no store, and has only started to join";
-
 /// Gives a release that was set back its configuration on Raft. Returns the operator's task.
 pub(super) async fn return_to_raft(ctx: &Context, armed: &Armed) -> Result<Option<String>> {
     let Some(repairs) = ctx.platform.repairs() else {
@@ -124,43 +119,62 @@ pub(super) async fn restart_stuck(ctx: &Context, armed: &Armed) -> Result<()> {
 /// Starts and unseals the members. Returns the fault of each that is `known` to have one, or with which that fails.
 pub(super) async fn open_members(
     ctx: &Context,
-    known: &BTreeMap<String, &str>,
+    known: &BTreeMap<String, Breakage>,
     armed: &Armed,
-) -> Result<BTreeMap<String, String>> {
+) -> Result<BTreeMap<String, Breakage>> {
     let (platform, keys) = (&ctx.platform, Keys::of_source(ctx).await?);
     let (is_ordered, mut broken) = (platform.has_ordered_start().await?, BTreeMap::new());
     for member in platform.members() {
-        let open = async {
-            if let Some(fault) = known.get(&platform.node_id(&member)?) {
-                bail!("{fault}");
-            }
-            if platform.instance(&member).await?.is_none() {
-                let can_start = !is_ordered || broken.is_empty();
-                ensure!(can_start, "{NOT_TRIED}");
-                ensure!(
-                    platform.has_controller() || platform.volume(&member).await?.raft_files,
-                    "it has no store"
-                );
-            }
-            // One that runs may be starting, or about to end again.
-            if !ctx.reports(&member, |_| true).await? {
-                platform.start_server(&member, armed).await?;
-            }
-            let is_migrating = ctx.find_coming_seal().is_some() && !keys.shares.is_empty();
-            open_server(ctx, ctx.node(&member)?.as_ref(), &keys, is_migrating, armed).await
-        };
+        let name = platform.node_id(&member)?;
+        if let Some(fault) = known.get(&name) {
+            broken.insert(name, fault.clone());
+            continue;
+        }
+        let can_start = !is_ordered || broken.is_empty();
+        let open = open_member(ctx, &member, can_start, &keys, armed);
         let fault = match timeout(OPEN_LIMIT, open).await {
-            Ok(Ok(())) => continue,
+            Ok(Ok(None)) => continue,
+            Ok(Ok(Some(fault))) => fault,
             Ok(Err(error @ Error::Platform(crate::platform::Error::Cluster { .. }))) => {
                 return Err(error);
             }
-            Ok(Err(Error::Node(error))) if error.is_awaiting_data() => IS_JOINING.to_owned(),
-            Ok(Err(error)) => error.to_string(),
-            Err(_) => "it does not start, or stays sealed".to_owned(),
+            Ok(Err(error)) => Breakage::Other(error.to_string()),
+            Err(_) => Breakage::Other("it does not start, or stays sealed".to_owned()),
         };
-        broken.insert(platform.node_id(&member)?, fault);
+        broken.insert(name, fault);
     }
     Ok(broken)
+}
+
+/// Starts and unseals a member, unless it has a fault that a repair knows.
+async fn open_member(
+    ctx: &Context,
+    member: &str,
+    can_start: bool,
+    keys: &Keys,
+    armed: &Armed,
+) -> Result<Option<Breakage>> {
+    let platform = &ctx.platform;
+    if platform.instance(member).await?.is_none() {
+        if !can_start {
+            return Ok(Some(Breakage::NotTried));
+        }
+        if !platform.has_controller() && !platform.volume(member).await?.raft_files {
+            return Ok(Some(Breakage::NoStore));
+        }
+    }
+    // One that runs may be starting, or about to end again.
+    if !ctx.reports(member, |_| true).await? {
+        platform.start_server(member, armed).await?;
+    }
+    if ctx.reports(member, |it| !it.initialized).await? {
+        return Ok(Some(Breakage::Empty));
+    }
+    let is_migrating = ctx.find_coming_seal().is_some() && !keys.shares.is_empty();
+    match open_server(ctx, ctx.node(member)?.as_ref(), keys, is_migrating, armed).await {
+        Err(Error::Node(error)) if error.is_awaiting_data() => Ok(Some(Breakage::Joining)),
+        opened => opened.map(|()| None),
+    }
 }
 
 /// Unseals these members, which run.

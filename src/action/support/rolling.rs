@@ -200,9 +200,6 @@ pub async fn await_caught_up(ctx: &Context, members: &[String], armed: &Armed) -
     }
 }
 
-/// Why [`open_server`] does not open a server that says it is not initialised.
-pub const IS_EMPTY: &str = "has no data, and is no member of the cluster";
-
 /// Unseals a member or the scratch node in the way that its seal asks for.
 ///
 /// A server with a disabled seal takes keys even after the migration, and does not unseal itself.
@@ -218,7 +215,10 @@ pub async fn open_server(
     }
     let status = node.seal_status().await?;
     let name = node.name();
-    ensure!(status.initialized, "{name} {IS_EMPTY}");
+    ensure!(
+        status.initialized,
+        "{name} has no data, and is no member of the cluster"
+    );
     if status.recovery_seal && !status.migration && !is_migrating {
         return await_own_unseal(ctx, node).await;
     }
