@@ -33,7 +33,7 @@ pub struct Args {
     #[arg(value_name = "RUN")]
     name: Option<String>,
     /// Clean up each run that has ended, the oldest first. It also removes the copies of runs from before the first member
-    /// lost its volume, once a new snapshot of the same cluster is kept
+    /// lost its volume, once a new snapshot of the same cluster has each of their entries unchanged
     #[arg(long, conflicts_with = "name")]
     all: bool,
     /// Keep no snapshot of the cluster, and do not require today's keys
