@@ -14,16 +14,11 @@ use crate::operator::{CommandOutput, in_action, in_step};
 use crate::release::{PLAIN, Release};
 use crate::rollback::expect_rolled_back;
 
-/// Runs a command that stops after a failure in the outage, as it would at a terminal.
-pub fn run_without_rollback(release: &Release, command: &[&str]) -> CommandOutput {
-    release.run(&release.with_consent(&[command, &["--no-rollback"]].concat()))
-}
-
 /// Migrates during `fault`, and resumes as often as an operator would.
 fn migrate_during(release: &Release, fault: impl FnOnce() + Send) -> Figures {
     let output = std::thread::scope(|scope| {
         let fault = scope.spawn(fault);
-        let mut output = run_without_rollback(release, &MIGRATE);
+        let mut output = release.run_without_rollback(&MIGRATE);
         let (mut resumes, mut after_fault) = (0, 0);
         while output.code != 0 && after_fault < 2 && resumes < 20 {
             resumes += 1;
@@ -32,7 +27,7 @@ fn migrate_during(release: &Release, fault: impl FnOnce() + Send) -> Figures {
             println!("    it ended with {}: {}", output.code, why(&output));
             // Time to read the message.
             std::thread::sleep(Duration::from_secs(5));
-            output = run_without_rollback(release, &RESUME);
+            output = release.run_without_rollback(&RESUME);
         }
         output
     });
@@ -210,7 +205,7 @@ pub fn full_follower_that_took_a_key_written_back_is_replaced() -> Figures {
         let log = cluster().try_kubectl(&log);
         log.is_some_and(|log| log.contains("error decrypting challenge"))
     });
-    let output = run_without_rollback(&release, &RESUME).expect(1);
+    let output = release.run_without_rollback(&RESUME).expect(1);
     assert!(output.text.contains("empty the field"), "{}", output.text);
     set("");
     let output = release.run(&release.with_consent(&RESUME));

@@ -6,7 +6,6 @@ use std::os::unix::fs::PermissionsExt;
 use serde_json::{Value, json};
 
 use crate::cluster::{cluster, expect_success, wait_for};
-use crate::faults::run_without_rollback;
 use crate::figures::Figures;
 use crate::migration::MIGRATE;
 use crate::release::{Kind, PLAIN, Release};
@@ -147,7 +146,7 @@ pub fn full_rollback_serves_clients_while_helm_fails() -> Figures {
         "jsonpath={.items[*].spec}",
     ];
     let before = release.kubectl(&objects);
-    let failed = run_without_rollback(&release, &MIGRATE);
+    let failed = release.run_without_rollback(&MIGRATE);
     assert!(
         failed.code > 0 && failed.text.contains("broken for good"),
         "{}",

@@ -121,6 +121,11 @@ impl Release {
         self.run_in(args, &self.work())
     }
 
+    /// Runs a command with consent that stops after a failure in the outage, as it would at a terminal.
+    pub fn run_without_rollback(&self, command: &[&str]) -> CommandOutput {
+        self.run(&self.with_consent(&[command, &["--no-rollback"]].concat()))
+    }
+
     pub fn run_in(&self, args: &[&str], work: &Path) -> CommandOutput {
         self.run_process(args, work, |_| None)
     }

@@ -4,7 +4,6 @@ use serde_json::{Value, json};
 
 use crate::cluster::wait_for;
 use crate::direct::DIRECT;
-use crate::faults::run_without_rollback;
 use crate::figures::Figures;
 use crate::migration::{RESUME, verify_migration};
 use crate::release::{PLAIN, Release};
@@ -125,7 +124,7 @@ pub fn full_unsealed_source_keeps_its_clients_or_the_closed_services_are_named()
         release.pause_before(nine_steps, "switch", action);
         let written = json!({"before": action});
         release.unseal_source_and_write(&share, &written);
-        let refused = run_without_rollback(&release, &RESUME).expect(1);
+        let refused = release.run_without_rollback(&RESUME).expect(1);
         let why = format!("{action}: openbao-0 was unsealed during the run");
         assert!(refused.text.contains(&why), "{}", refused.text);
         let pods = [
