@@ -25,7 +25,6 @@ pub mod model;
 mod operation;
 pub mod platform;
 mod program;
-mod released;
 pub mod report;
 pub mod runbook;
 pub mod session;

@@ -4,7 +4,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::internal::ActionSpec;
+use super::ActionSpec;
 use super::prelude::*;
 use super::support::program::{output_path, quote_command, run_program};
 use crate::program::find_program;

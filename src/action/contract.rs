@@ -1,13 +1,11 @@
 //! The interface between an action and the engine.
 
-pub(super) mod released;
-
 use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use serde_json::Value;
 
-use crate::context::internal::{Context, Result};
+use crate::context::{Context, Result};
 use crate::context::{EstimateBuilder, Fact, Readiness};
 use crate::event::Confirmation;
 use crate::journal::Armed;

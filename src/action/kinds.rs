@@ -6,9 +6,9 @@
 
 use std::time::Duration;
 
-use super::internal::{Action, ActionSpec};
 #[allow(clippy::wildcard_imports, reason = "the table names every action")]
 use super::*;
+use super::{Action, ActionSpec};
 use crate::model::{Impact, StorageKind};
 use crate::platform::SealStage;
 
@@ -138,7 +138,7 @@ macro_rules! kinds {
             }
 
             /// Builds the action with its parameters. `voters` is the number of its runbook.
-            pub fn build(&self, $voters: u32) -> Box<dyn Action> {
+            pub(crate) fn build(&self, $voters: u32) -> Box<dyn Action> {
                 match self.clone() {
                     $(Self::$variant $fields => Box::new($action),)*
                 }

@@ -67,7 +67,7 @@ mod write_repository;
 mod write_store;
 
 pub(crate) use self::repair::unseal_members;
-pub use contract::released::Action;
+pub(crate) use contract::Action;
 pub use contract::{Evidence, Observation, Outcome};
 pub(crate) use delete_temporary_keys::DeleteRetiredKeys;
 pub(crate) use end_token::EndToken;
@@ -78,8 +78,8 @@ pub(crate) use kinds::{Property, Rule, UndoRole};
 pub(crate) use return_repository::{RETURN_REPOSITORY, ReturnRepository};
 pub use return_to_source::ReturnToSource;
 pub(crate) use schedule::{plan_commit, plan_schedule};
+pub use spec::ActionSpec;
 pub(crate) use spec::STOP_OTHER_CLUSTER;
-pub use spec::released::ActionSpec;
 pub use spec::{
     ADD_MEMBERS, DeclaredImpact, JOIN_CLUSTER, Key, Members, RollTo, STOP_SOURCE, STORE_KEYS,
 };
@@ -87,15 +87,8 @@ pub(crate) use support::backup_test::verify_backup;
 pub(crate) use support::majority::ask_all;
 pub(crate) use support::previous_release;
 pub use support::program::OUTPUT_DIRECTORY;
-pub use support::released::{copy_live_data, lost_writes};
 pub(crate) use support::{credentials, last_writes, mounts, rollback_trial, served_store};
+pub(crate) use support::{live_copy::copy_live_data, lost_writes};
 pub(crate) use support::{new_cluster, return_point::RETURN_POINT};
 pub(crate) use verify_keys::VerifyKeys;
 pub(crate) use write_repository::IN_REPOSITORY;
-
-/// The crate's own forms of the items in `released`.
-pub(crate) mod internal {
-    pub(crate) use crate::action::contract::Action;
-    pub(crate) use crate::action::spec::ActionSpec;
-    pub(crate) use crate::action::support::{live_copy::copy_live_data, lost_writes};
-}

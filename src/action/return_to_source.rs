@@ -5,8 +5,8 @@ use itertools::Itertools;
 use super::prelude::*;
 use super::support::previous_release::keep_revisions;
 use super::support::release::join_names;
-use crate::check::internal::{compare_unseal_key, split_source_reconcilers};
 use crate::check::list_key_writers;
+use crate::check::{compare_unseal_key, split_source_reconcilers};
 use crate::gitops;
 use crate::platform::SuspendedBy;
 

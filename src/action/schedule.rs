@@ -5,7 +5,7 @@ use indicatif::HumanBytes;
 use super::prelude::*;
 use super::support::backup_test::verify_backup;
 use super::support::rolling::find_leader_or_first;
-use crate::check::internal::wanted_release;
+use crate::check::wanted_release;
 use crate::files;
 use crate::gitops::{self, Branch, Change};
 use crate::model::{CheckStatus, Invocation};

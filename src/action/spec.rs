@@ -1,7 +1,5 @@
 //! The actions that a runbook can name, with their parameters. `kinds` has their properties.
 
-pub(super) mod released;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +8,7 @@ use crate::model::{Impact, StorageKind};
 /// One action of a step: its kind and its parameters.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub(crate) enum ActionSpec {
+pub enum ActionSpec {
     /// Runs the preflight checks of the source, or of the snapshot, and of the target.
     Preflight {},
     /// Archives the live data directory and verifies the archive.

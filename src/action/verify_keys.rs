@@ -14,7 +14,7 @@ use super::support::trial::{TrialData, test_seal};
 use crate::bao;
 use crate::check::{RETIRED_KEY, SealedSums, SnapshotFile};
 use crate::files::remove_file;
-use crate::platform::internal::ServerChange;
+use crate::platform::ServerChange;
 use crate::storage::barrier::BarrierError;
 
 /// The last action of a run, and of a rollback that leaves a cluster on Raft.

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use super::prelude::*;
 use super::support::release::describe_merge;
-use crate::check::internal::wanted_release;
 use crate::check::plan_repository;
+use crate::check::wanted_release;
 use crate::gitops::{self, Branch, Change};
 use crate::platform::SealStage;
 

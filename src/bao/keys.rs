@@ -45,7 +45,6 @@ impl Keys {
     }
 
     /// Reads such a text in any usual encoding.
-    #[doc(hidden)]
     pub fn read(from: impl Read) -> Result<Self, String> {
         Self::read_with(from, true)
     }
@@ -59,7 +58,6 @@ impl Keys {
     }
 
     /// Names a share that cannot be right, by its number. `threshold` is 0 if it is not known.
-    #[doc(hidden)]
     pub fn find_bad_share(&self, threshold: u32) -> Option<String> {
         let (mut numbers, mut shares, of) = (Vec::new(), Vec::new(), self.shares.len());
         for (number, share) in (1..).zip(&self.shares) {

@@ -16,7 +16,6 @@ pub use error::{Error, Result};
 pub(crate) use http::{CLIENT_CERTIFICATE_HINT, has_client_certificate};
 pub use http::{Deadlines, HttpNode, Transport, Tunnel, install_crypto};
 pub(crate) use http::{FORWARD_BROKEN, FORWARD_HEADER, FORWARD_UNREACHABLE};
-#[doc(hidden)]
 pub use keys::CliToken;
 pub use keys::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
 pub(crate) use model::null_as_default;
@@ -26,5 +25,4 @@ pub use model::{
 };
 pub use node::Node;
 pub(crate) use rotation::rotation_path;
-#[doc(hidden)]
 pub use rotation::{Rotation, RotationCall};

@@ -47,12 +47,10 @@ pub trait Node: Send + Sync {
         armed: &Armed,
     ) -> Result<SealStatus>;
     /// `PUT sys/unseal` with one share and `migrate`, for a server that starts with another seal.
-    #[doc(hidden)]
     async fn unseal_to_migrate(&self, _share: &SecretString, _: &Armed) -> Result<()> {
         Err(lacks_call(self.name(), "PUT sys/unseal"))
     }
     /// Makes a call of the rotation of the unseal keys, or of the recovery keys.
-    #[doc(hidden)]
     async fn rotate_keys(
         &self,
         _token: &SecretString,
@@ -88,7 +86,6 @@ pub trait Node: Send + Sync {
     async fn generate_root(&self, shares: &[SecretString], armed: &Armed) -> Result<SecretString>;
 
     /// `PUT auth/token/revoke-self`. A repeated call gets 403.
-    #[doc(hidden)]
     async fn revoke_self(&self, _token: &SecretString, _: &Armed) -> Result<()> {
         Err(lacks_call(self.name(), "PUT auth/token/revoke-self"))
     }
@@ -166,7 +163,6 @@ pub trait Node: Send + Sync {
     /// `GET <path>` on the data API: returns the whole response, `None` for 404.
     async fn read(&self, token: &SecretString, path: &str) -> Result<Option<Value>>;
     /// `GET <path>?help=1`: the plugin of the mount answers. It changes nothing, and needs no policy.
-    #[doc(hidden)]
     async fn ask_mount(&self, _token: &SecretString, path: &str) -> Result<()> {
         Err(lacks_call(self.name(), &format!("GET {path}")))
     }

@@ -6,7 +6,6 @@ use serde::Deserialize;
 /// A call below `sys/rotate/root` or `sys/rotate/recovery`.
 ///
 /// None goes to `sys/rotate/root` itself: up to OpenBao 2.5.1 that loses every share.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 pub enum RotationCall<'a> {
     /// Starts a rotation whose keys take effect only after their verification.
@@ -28,7 +27,6 @@ pub enum RotationCall<'a> {
 }
 
 /// The state of a rotation, which only the leader has, in memory.
-#[doc(hidden)]
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub struct Rotation {

@@ -11,10 +11,10 @@ use super::server::check_version;
 use super::snapshot_file::SnapshotFile;
 use super::{Findings, describe_source, reachable, release};
 use crate::bao::{Node, SealStatus};
-use crate::context::internal::{Context, Result, blocking, observe_member_health};
 use crate::context::{
     CLUSTER_SNAPSHOT, Configuration, Keys, Problem, Remedy, Source, Survey, diagnose, token,
 };
+use crate::context::{Context, Result, blocking, observe_member_health};
 use crate::files::remove_file;
 use crate::model::StorageKind;
 use crate::model::counted;

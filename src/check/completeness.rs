@@ -10,9 +10,9 @@ use itertools::Itertools;
 
 use super::Findings;
 use crate::bao::SealStatus;
-use crate::context::internal::{Context, Error, Result, read_namespaces, read_tables};
 use crate::context::sealed_source::{AUTH_TABLES, CLUSTER, MOUNT_TABLES, SEAL, SealedData};
 use crate::context::{Configuration, Keys};
+use crate::context::{Context, Error, Result, read_namespaces, read_tables};
 use crate::event::Fanout;
 use crate::model::{CheckStatus, StorageKind, counted};
 use crate::storage::barrier::KEYRING;

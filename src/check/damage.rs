@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::SnapshotFile;
 use super::snapshot_keys::open_keyring_of;
-use crate::context::internal::Result;
+use crate::context::Result;
 use crate::context::{Keys, describe_damage};
 use crate::storage::SnapshotReader;
 use crate::storage::barrier::contents::SnapshotContents;

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::Findings;
 use super::origin::Origin;
 use crate::bao::{Mount, Node};
-use crate::context::internal::Result;
+use crate::context::Result;
 use crate::context::{Configuration, MountedPlugin, Namespaces, UNSEAL_NAMESPACE, name_all};
 use crate::model::{StorageKind, parse_version, quote};
 use crate::storage::barrier::contents::PluginUse;

@@ -3,7 +3,7 @@
 use indicatif::HumanBytes;
 
 use super::Findings;
-use crate::context::internal::{Context, Result};
+use crate::context::{Context, Result};
 use crate::model::counted;
 use crate::storage::key::MAX_ENTRY_BYTES;
 

@@ -4,8 +4,8 @@ use serde_json::json;
 
 use super::Findings;
 use crate::bao::SealStatus;
-use crate::context::internal::{Context, Error, Result};
 use crate::context::{ConsulPrefix, CountedRows, ExternalStorage, Fact, Remedy, bail};
+use crate::context::{Context, Error, Result};
 use crate::platform;
 use crate::platform::config::is_true;
 use crate::storage::{DigestList, SourceState};

@@ -15,7 +15,7 @@ pub(crate) use self::snapshots::judge_snapshot;
 use super::reads::{self, ObservedReads};
 use super::{Findings, other_cluster, plan_repository};
 use crate::bao::{SealStatus, read_shares};
-use crate::context::internal::{Context, Error, Result, blocking};
+use crate::context::{Context, Error, Result, blocking};
 use crate::context::{
     FOLLOW_LIMIT, Keys, MountAnswers, Namespaces, Remedy, SPARE_BYTES, START_PLUGIN, Source,
     Survey, VolumeStores, is_set_back,
@@ -304,7 +304,7 @@ impl HealthCheck<'_> {
             }
             None => {}
         }
-        if let Err(error) = super::internal::compare_unseal_key(self.ctx).await {
+        if let Err(error) = super::compare_unseal_key(self.ctx).await {
             found.warn("repository-unseal-key", error.to_string(), hint);
         }
         Ok(())

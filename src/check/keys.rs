@@ -2,9 +2,9 @@
 
 use super::Findings;
 use crate::bao::{self, Node, TokenDetails};
-use crate::context::internal::{Context, Error, Result, read_tables};
 use crate::context::token::{self, Needed};
 use crate::context::{Configuration, Keys};
+use crate::context::{Context, Error, Result, read_tables};
 use crate::model::counted;
 
 pub(super) const SHARES: &str = "keys-shares";
@@ -152,10 +152,7 @@ pub(super) async fn check_policy(
     more: &[Needed],
 ) -> Result<bool> {
     let id = "keys-token-policy";
-    let denied = match token::find_denied_calls(node, &keys.token, more)
-        .await
-        .map_err(Error::from)
-    {
+    let denied = match token::find_denied_calls(node, &keys.token, more).await {
         Err(Error::Node(error)) if is_refusal(&error) => {
             format!("unknown, because the token cannot read them: {error}")
         }

@@ -2,7 +2,7 @@
 
 use super::Findings;
 use crate::context::OtherCluster;
-use crate::context::internal::{Context, Result};
+use crate::context::{Context, Result};
 use crate::model::{StorageKind, parse_version};
 
 /// A copy tries the program before the outage, so its version alone only warns.

@@ -23,7 +23,6 @@ mod overwrite;
 mod reachable;
 mod reads;
 mod release;
-mod released;
 mod repair;
 mod repository;
 mod request;
@@ -55,33 +54,24 @@ pub(crate) use data::TESTED_VERSION;
 pub use data::{NAMESPACE_RUNBOOK, NOT_MOVED};
 pub(crate) use external::require_all_rows;
 pub(crate) use health::{HealthCheck, has_moved, judge_snapshot};
+pub(crate) use other_release::{find_source_reconcilers, split_source_reconcilers};
 pub(crate) use overwrite::check_replacement;
-pub use released::{
-    add_missing_requirement, compare_unseal_key, find_existing_data, find_source_reconcilers,
-    run_checks, split_source_reconcilers, wanted_release,
+pub(crate) use repository::{
+    compare_unseal_key, list_key_writers, plan_repository, read_live, wanted_release, wanted_update,
 };
-pub(crate) use repository::{list_key_writers, plan_repository, read_live, wanted_update};
 pub(crate) use risks::RISKS;
+pub(crate) use snapshot::find_existing_data;
 pub(crate) use snapshot_contents::DECRYPTS;
 pub(crate) use snapshot_file::SnapshotFile;
 pub(crate) use snapshot_keys::{KEYS_SNAPSHOT, RETIRED_KEY, SealedSums, open_keyring_of};
 pub(crate) use snapshot_target::find_way_past_data;
 
 use crate::bao::SealStatus;
-use crate::context::internal::{Context, Error, Result};
 use crate::context::{CheckGroup, CheckedCluster, Fact, JoiningServer, Remedy, Snapshot, Source};
+use crate::context::{Context, Error, Result};
 use crate::event::{Event, Observer};
 use crate::model::{CheckStatus, Finding, StorageKind};
 use crate::platform::{self, RaftSwitch, Volume};
-
-/// The crate's own forms of the items in `released`.
-pub(crate) mod internal {
-    pub(crate) use crate::check::other_release::{
-        find_source_reconcilers, split_source_reconcilers,
-    };
-    pub(crate) use crate::check::repository::{compare_unseal_key, wanted_release};
-    pub(crate) use crate::check::snapshot::find_existing_data;
-}
 
 /// The result of all checks.
 #[derive(Debug)]

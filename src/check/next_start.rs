@@ -2,7 +2,7 @@
 
 use super::Findings;
 use crate::bao::Node;
-use crate::context::internal::{Context, Result};
+use crate::context::{Context, Result};
 use crate::context::{Keys, Request};
 use crate::platform::SealStage;
 

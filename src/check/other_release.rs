@@ -10,7 +10,7 @@ use super::server::check_seal;
 use super::snapshot::{check_namespaces, check_target};
 use super::{Findings, describe_source};
 use crate::bao::SealStatus;
-use crate::context::internal::{Context, Result, observe_source_server};
+use crate::context::{Context, Result, observe_source_server};
 use crate::context::{Keys, Source, SourceServer};
 use crate::model::counted;
 use crate::model::{StorageKind, parse_version};

@@ -2,7 +2,7 @@
 
 use super::Findings;
 use crate::bao::{self, Health, SealStatus};
-use crate::context::internal::{Context, Error, Result};
+use crate::context::{Context, Error, Result};
 
 const ID: &str = "server-reachable";
 pub(super) const NO_LEADER: &str = "no member leads: clients are not served";

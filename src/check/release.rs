@@ -2,7 +2,7 @@
 
 use super::Findings;
 use crate::context::OtherCluster;
-use crate::context::internal::{Context, Result};
+use crate::context::{Context, Result};
 use crate::context::{Remedy, own_lock};
 use crate::model::StorageKind;
 use crate::model::counted;

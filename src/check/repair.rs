@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Findings, keys, release};
-use crate::context::internal::{Context, Error, Result};
+use crate::context::{Context, Error, Result};
 use crate::context::{
     Cure, Keys, KnownBackup, Problem, ProcessState, Remedy, Situation, Source, Survey, diagnose,
     own_lock, token,

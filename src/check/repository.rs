@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::Findings;
-use crate::context::internal::{Context, Error, Result, blocking};
+use crate::context::{Context, Error, Result, blocking};
 use crate::context::{FormerShares, Request, RunArguments, Source, UNSEAL_KEY, fact, name_image};
 use crate::gitops::{self, GitPlan, LiveRelease, Release, UnsealField, Update};
 use crate::journal::State;

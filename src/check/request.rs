@@ -12,11 +12,11 @@ use super::risks::KEYS_OUT;
 use super::seal::check_plugin_at;
 use super::{Findings, describe_source, reachable};
 use crate::bao::{Node, SealStatus, rotation_path};
-use crate::context::internal::{Context, Result};
 use crate::context::token::Needed;
 use crate::context::{
     CheckedCluster, KeyRequest, Keys, Namespaces, Request, Source, UNSEAL_NAMESPACE, name_all,
 };
+use crate::context::{Context, Result};
 use crate::files::{explain_tracked, is_volatile};
 use crate::model::{StorageKind, counted, parse_version};
 use crate::platform::config::SHAMIR;

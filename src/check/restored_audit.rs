@@ -10,7 +10,7 @@ use itertools::Itertools;
 use super::Findings;
 use super::server::AUDIT_HINT;
 use crate::bao::AuditDevice;
-use crate::context::internal::Context;
+use crate::context::Context;
 use crate::model::counted;
 use crate::platform::Release;
 use crate::platform::config::quote;

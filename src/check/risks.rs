@@ -3,7 +3,7 @@
 //! Each finds a loss that only the operator can prevent, in a way that `baoctl` cannot see: by a
 //! copy of a key, or by clients that use something else.
 
-use crate::context::internal::Context;
+use crate::context::Context;
 use crate::model::{CheckStatus, Finding};
 
 pub(super) const KEYS_OUT: &str = "keys-out";

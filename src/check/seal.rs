@@ -2,7 +2,7 @@
 
 use super::Findings;
 use crate::bao::SealStatus;
-use crate::context::internal::{Context, Result};
+use crate::context::{Context, Result};
 use crate::model::parse_version;
 use crate::platform::Release;
 

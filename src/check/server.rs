@@ -11,7 +11,7 @@ use super::engines::check_engines;
 use super::keys::{TOKEN, check_keys};
 use super::{Findings, other_cluster, reachable, stopped_server};
 use crate::bao::{self, SealStatus};
-use crate::context::internal::{Context, Result, observe_source_server};
+use crate::context::{Context, Result, observe_source_server};
 use crate::context::{Keys, OtherCluster, SourceServer};
 use crate::model::StorageKind;
 

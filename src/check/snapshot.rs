@@ -12,11 +12,11 @@ use super::restored_audit::{self, check_restored_audit, check_sealed_audit};
 use super::snapshot_file::{REQUIRED, SnapshotFile};
 use super::snapshot_keys::{OpenSnapshot, SealedSums};
 use crate::bao::{AuditDevice, SealStatus};
-use crate::context::internal::{Context, Error, Result, blocking};
 use crate::context::sealed_source::{CLUSTER, Identity, SealConfig, decode_table};
 use crate::context::{
     CONVERTED_DIRECTORY, CheckedContents, Fact, Snapshot, SnapshotSource, Source,
 };
+use crate::context::{Context, Error, Result, blocking};
 use crate::model::StorageKind;
 use crate::model::counted;
 use crate::platform::{Platform, RaftSwitch, Release, Volume, find_auto_seal};

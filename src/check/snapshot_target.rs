@@ -9,8 +9,8 @@ use tokio::time::timeout;
 
 use super::Findings;
 use crate::bao::lookup;
-use crate::context::internal::{Context, Result};
 use crate::context::last_copy::{NewerCopy, list_newer_copies};
+use crate::context::{Context, Result};
 use crate::context::{Remedy, Survey, diagnose, is_set_back};
 use crate::model::{StorageKind, quote};
 use crate::storage::SnapshotReader;

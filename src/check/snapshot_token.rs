@@ -4,9 +4,9 @@ use jiff::Timestamp;
 use serde::Deserialize;
 
 use super::{Findings, SnapshotFile};
-use crate::context::internal::{Context, Result, blocking};
 use crate::context::sealed_source::{SALT, TOKENS, salt_token};
 use crate::context::token::FOR_A_RUN;
+use crate::context::{Context, Result, blocking};
 use crate::context::{Keys, Remedy};
 use crate::model::Invocation;
 use crate::storage::SnapshotReader;

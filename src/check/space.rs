@@ -3,7 +3,7 @@
 use indicatif::HumanBytes;
 
 use super::Findings;
-use crate::context::internal::{Context, Result, free_bytes};
+use crate::context::{Context, Result, free_bytes};
 
 /// A Raft store keeps the data in `vault.db`, again in a snapshot, and in its log. A store that
 /// `bao operator migrate` writes is five times as large as the data.

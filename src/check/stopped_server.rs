@@ -8,12 +8,12 @@ use super::origin::Origin;
 use super::server::audit::check_audit;
 use super::server::check_seal;
 use crate::bao::SealStatus;
-use crate::context::internal::{Context, Error, Result};
 use crate::context::sealed_source::{SealConfig, SealedData, StoredToken};
 use crate::context::{
     ChildNamespaces, Configuration, Keys, LeftBehind, NO_FILE_STORAGE, SourceServer,
     lacks_file_storage,
 };
+use crate::context::{Context, Error, Result};
 use crate::model::{StorageKind, is_same_series, parse_version};
 use crate::platform;
 use crate::storage::SourceState;

@@ -13,8 +13,8 @@ use super::keys::KeysArgs;
 use super::target::TargetArgs;
 use crate::action::verify_backup;
 use crate::check::{HealthCheck, SnapshotFile};
-use crate::context::internal::{Context, blocking};
 use crate::context::{self, DataOrigin, Keys, KnownBackup, RunArguments};
+use crate::context::{Context, blocking};
 use crate::event::{Event, Level};
 use crate::files::{self, SNAPSHOT_TIME, file_error};
 use crate::journal::Armed;
@@ -176,7 +176,7 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
     source.save(&args, directory).await
 }
 
-fn describe_error(error: impl Into<context::internal::Error>) -> CommandError {
+fn describe_error(error: impl Into<context::Error>) -> CommandError {
     let error = error.into();
     CommandError::new(Exit::of_status(error.status()), error).hints([
         "the same command, once that is corrected",

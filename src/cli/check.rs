@@ -7,7 +7,7 @@ use super::keys::KeysArgs;
 use super::reads::{choose_reads, keep_reads};
 use super::target::TargetArgs;
 use crate::check::{AddressTest, HealthCheck};
-use crate::context::internal::Context;
+use crate::context::Context;
 use crate::context::{DataOrigin, Keys, RunArguments};
 use crate::engine::{ExecutionPlan, StepRange};
 use crate::event::{Event, Fanout, Level};
@@ -124,7 +124,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     let failed = |error| describe_error(&session.target, error);
     let (mut checked, _) = check::run_preflight(&ctx).await.map_err(failed)?;
     for action in plan.steps.iter().flat_map(|step| &step.actions) {
-        if let Some(why) = action.get().lacks(&ctx).await.map_err(failed)? {
+        if let Some(why) = action.inner.lacks(&ctx).await.map_err(failed)? {
             check::fail_requirement(&ctx, why, &mut checked);
         }
     }
@@ -228,7 +228,7 @@ async fn check_health(
 async fn check_entries(
     health: &HealthCheck<'_>,
     (target, chain): (&OpenTarget, &Chain),
-) -> context::internal::Result<Vec<Finding>> {
+) -> context::Result<Vec<Finding>> {
     let (ctx, newest) = (health.ctx, chain.runs.last());
     let has_remote_run = newest.is_some_and(|it| it.newer_copy.is_some() && !it.has_ended());
     let why = if ctx.auto_seal().is_none() {
@@ -256,7 +256,7 @@ async fn check_addresses(ctx: &Context, chain: &Chain, occasion: AddressTest) ->
     tested.0.into_iter().map(|it| it.1).collect()
 }
 
-fn describe_error(target: &OpenTarget, error: context::internal::Error) -> CommandError {
+fn describe_error(target: &OpenTarget, error: context::Error) -> CommandError {
     target.error(Exit::of_status(error.status()), error, &["status"])
 }
 

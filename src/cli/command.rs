@@ -201,7 +201,6 @@ fn run_command_line() -> ExitCode {
 /// Fails for a command line that the parser or its platform refuses. It runs nothing.
 ///
 /// The tests call it for each command that is printed.
-#[doc(hidden)]
 pub fn check_command_line(words: &[String]) -> std::result::Result<(), clap::Error> {
     static ROOT: LazyLock<Mutex<clap::Command>> = LazyLock::new(|| whole_command_line().into());
     let mut root = ui::lock(&ROOT);
@@ -389,14 +388,6 @@ mod tests {
         commands.sort_unstable();
         listed.sort_unstable();
         assert_eq!(listed, commands);
-    }
-
-    /// The arguments hold types of lower layers, which can take away these released traits.
-    #[test]
-    fn parsed_command_line_can_cross_catch_unwind() {
-        let cli = Cli::try_parse_from(["baoctl", "rollback", "--keep-writes"]).unwrap();
-        assert!(std::panic::catch_unwind(|| format!("{cli:?}")).is_ok());
-        assert!(std::panic::catch_unwind(move || drop(cli)).is_ok());
     }
 
     #[test]

@@ -40,6 +40,5 @@ mod target;
 mod upgrade;
 mod watch;
 
-#[doc(hidden)]
 pub use command::check_command_line;
 pub use command::{Cli, main};

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use super::input::{check_input, prepare_restore};
 use super::join::read_address;
 use super::run::StartArgs;
-use crate::check::internal::find_existing_data;
+use crate::check::find_existing_data;
 use crate::context::SnapshotSource;
 use crate::operation::RunKind;
 use crate::session::{Exit, OpenTarget, Result, RunOptions, blocks_new_run};

@@ -43,7 +43,7 @@ enum Command {
 pub(super) fn run(args: Args) -> Result<Exit> {
     match args.command {
         Command::List => {
-            for (name, _) in runbook::list_embedded() {
+            for (name, _) in runbook::EMBEDDED {
                 let loaded = Loaded::resolve(name)?;
                 ui::print_line(&format!("{name:<20} {}", loaded.runbook.title));
             }

@@ -12,8 +12,8 @@ use serde_json::json;
 use super::args::parse_duration;
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
-use crate::action::internal::copy_live_data;
-use crate::context::internal::Context;
+use crate::action::copy_live_data;
+use crate::context::Context;
 use crate::context::{self, Timings, TrialResult};
 use crate::engine::{ExecutionPlan, fact};
 use crate::files::file_error;
@@ -154,14 +154,10 @@ fn find_runbook(target: &OpenTarget, named: Option<&str>) -> Result<Loaded> {
 }
 
 /// Copies and compares the live data once, and estimates the outage.
-async fn measure(
-    target: &OpenTarget,
-    ctx: &Context,
-    runbook: &Loaded,
-) -> context::internal::Result<Round> {
+async fn measure(target: &OpenTarget, ctx: &Context, runbook: &Loaded) -> context::Result<Round> {
     let backup = copy_live_data(ctx, "watch", true).await?;
     let archive = backup.archive.clone();
-    let since = context::internal::blocking(move || compare_with_last(&archive)).await?;
+    let since = context::blocking(move || compare_with_last(&archive)).await?;
     let state = target.state();
     let plan = ExecutionPlan::new(&runbook.runbook).fit_to(ctx);
     let copied = backup.timings;
@@ -198,7 +194,7 @@ async fn measure(
 }
 
 /// Compares a copy with the last one. Only the digests of its values are kept, for the next round.
-fn compare_with_last(archive: &Path) -> context::internal::Result<Option<Changes>> {
+fn compare_with_last(archive: &Path) -> context::Result<Option<Changes>> {
     let snapshot = archive.with_extension("snap");
     let now = storage::convert::digests_path(&snapshot);
     let kept = archive.with_extension("values");

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
-use super::internal::Context;
+use super::Context;
 use crate::event::Level;
 use crate::model::{CheckStatus, Finding};
 use crate::platform::AddressRole;

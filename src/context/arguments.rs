@@ -31,7 +31,7 @@ pub(crate) const OVERWRITE: &str = "overwrite";
 const SCHEDULE: &str = "schedule";
 const HISTORY: &str = "earlier-runs";
 
-/// The options of a run beyond the released `RunOptions`. The journal has them among its inputs.
+/// The options of a run that only one command has. The journal has them among its inputs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of its own")]
 pub(crate) struct RunArguments {

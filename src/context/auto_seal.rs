@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::internal::{Context, Result};
+use super::{Context, Result};
 use super::{EntryComparison, Fact, Keys, MatchingConfiguration, Source, TrialResult, fact};
 use crate::journal::State;
 use crate::platform::config::SHAMIR;

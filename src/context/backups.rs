@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::internal::Result;
+use super::Result;
 use super::last_copy::{find_newer_file, list_run_directories};
 use crate::files::{read_if_exists, write_private};
 use crate::platform::{Platform, Repairs};

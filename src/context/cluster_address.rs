@@ -1,6 +1,6 @@
 //! The cluster that a server joins, which runs on other machines.
 
-use super::internal::{Context, Error, Result};
+use super::{Context, Error, Result};
 use crate::bao::{HttpNode, Transport};
 pub use crate::model::ClusterAddress;
 

@@ -7,9 +7,9 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::internal::{Error, Result};
 use super::namespaces::is_of_sealed_namespace;
 use super::{Configuration, Namespace, ensure};
+use super::{Error, Result};
 use crate::bao::Node;
 
 /// Reads the configuration of the root namespace.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::internal::Context;
+use super::Context;
 use super::{UNSEAL_NAMESPACE, describe_damage, name_all};
 use crate::storage::barrier::offline::EntryEdits;
 

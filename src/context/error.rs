@@ -8,11 +8,11 @@ use super::Remedy;
 use crate::model::Finding;
 
 /// The result of an action or a check.
-pub(crate) type Result<T> = std::result::Result<T, Error>;
+pub type Result<T> = std::result::Result<T, Error>;
 
 /// A failed action. Its text never contains a secret.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Error {
+pub enum Error {
     /// An error of the platform.
     #[error(transparent)]
     Platform(#[from] crate::platform::Error),
@@ -136,7 +136,7 @@ impl Error {
     }
 
     /// Creates a refusal that quotes this error. Keys that have failed stay its cause.
-    pub fn explain(&self, why: String) -> Self {
+    pub(crate) fn explain(&self, why: String) -> Self {
         match self.remedy() {
             Remedy::OtherKeys | Remedy::OtherShares => Self::with_remedy(Remedy::OtherKeys, why),
             _ => Self::refused(why),
@@ -194,13 +194,13 @@ impl Error {
 /// Returns a refusal with this message. Its [`Remedy`] may stand before it.
 macro_rules! bail {
     (Remedy::$remedy:ident, $($message:tt)+) => {
-        return Err($crate::context::internal::Error::with_remedy(
+        return Err($crate::context::Error::with_remedy(
             $crate::context::Remedy::$remedy,
             format!($($message)+),
         ))
     };
     ($($message:tt)+) => {
-        return Err($crate::context::internal::Error::refused(format!($($message)+)))
+        return Err($crate::context::Error::refused(format!($($message)+)))
     };
 }
 

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::internal::{Context, Result};
+use super::{Context, Result};
 use super::{Keys, SealedCopy, Source, ensure, fact};
 use crate::journal::State;
 use crate::model::counted;

@@ -9,7 +9,6 @@ use serde_json::Value;
 
 use super::addresses::{TestedAddresses, UsedAddresses};
 use super::external::{ConsulPrefix, CountedRows, ExternalStorage, PostgresTable, StorageLock};
-use super::internal::{Error, Result};
 use super::{
     Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, CheckedContents, ChosenStore,
     Diagnosis, EndedToken, FollowedSchedule, FormerImage, FormerShares, GivenUpFiles, LeaderGap,
@@ -17,6 +16,7 @@ use super::{
     RetiredShares, ReturnPoint, RolledMembers, ScheduleBranch, ScheduleTask, SilentMounts, Timings,
     TriedChange, TriedSchedule, VerifiedKeys,
 };
+use super::{Error, Result};
 use crate::bao::{AuditDevice, Mount};
 use crate::journal::State;
 use crate::model::{Finding, ParityCounts, StorageKind};

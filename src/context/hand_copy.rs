@@ -7,8 +7,8 @@
 use std::fmt;
 use std::path::Path;
 
-use super::internal::{Context, Result, blocking};
 use super::sealed_source::{CLUSTER, SALT};
+use super::{Context, Result, blocking};
 use crate::files::file_error;
 use crate::model::{StorageKind, counted};
 use crate::platform::Stores;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::internal::Context;
+use super::Context;
 use super::{AutoSeal, Fact};
 use crate::platform::config::SHAMIR;
 

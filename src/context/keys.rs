@@ -6,7 +6,7 @@ use std::path::Path;
 use secrecy::ExposeSecret;
 use sha2::{Digest, Sha256};
 
-use super::internal::{Context, Error, Result};
+use super::{Context, Error, Result};
 use super::{KeysFingerprint, Remedy};
 pub use crate::bao::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
 use crate::platform::{SecretData, SecretName};

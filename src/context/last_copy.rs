@@ -12,9 +12,9 @@ use std::path::{Path, PathBuf};
 
 pub(crate) use self::newer::{NewerCopy, find_newer_file, keep_newer_copies, list_newer_copies};
 pub(crate) use self::verdict::{Descent, Remaining};
-use super::internal::{Context, Result, blocking};
 use super::sealed_source::CLUSTER;
 use super::{CLUSTER_SNAPSHOT, MEMBER_STORES};
+use super::{Context, Result, blocking};
 use crate::files::{EARLIER_RUNS, remove_file};
 use crate::storage::key::is_of_clients;
 use crate::storage::snapshot::merge_digests;

@@ -9,7 +9,7 @@ use secrecy::SecretString;
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
-use super::internal::{Context, Error, Result};
+use super::{Context, Error, Result};
 use crate::files::read_if_exists;
 use crate::storage::barrier::offline::EntryEdits;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use secrecy::SecretString;
 
 use super::Readiness;
-use super::internal::{Context, Error, Result};
+use super::{Context, Error, Result};
 use crate::bao::Node;
 
 /// Time for a new leader to learn who is up. Until then it calls all others unhealthy.

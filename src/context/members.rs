@@ -1,6 +1,6 @@
 //! Calls that many actions and checks make on the members of the release.
 
-use super::internal::{Context, Result};
+use super::{Context, Result};
 use crate::bao::SealStatus;
 use crate::journal::Armed;
 

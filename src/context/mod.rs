@@ -25,7 +25,6 @@ mod origin;
 mod outage_end;
 mod overwrite;
 pub(crate) mod own_lock;
-mod released;
 mod remedy;
 mod repair;
 mod request;
@@ -48,8 +47,9 @@ pub(crate) use arguments::{
 pub(crate) use auto_seal::{AutoSeal, AwaitedPromotion};
 pub(crate) use backups::{BACKUP_SNAPSHOT, KnownBackup, MEMBER_STORES, RETURN_POINT};
 pub use cluster_address::ClusterAddress;
-pub(crate) use configuration::read_namespaces_with;
+pub(crate) use configuration::{read_namespaces, read_namespaces_with, read_tables};
 pub(crate) use contents::CheckedContents;
+pub use error::{Error, Result};
 pub(crate) use error::{bail, ensure};
 pub use estimate::{EstimateBuilder, SLEEP, Timings};
 pub(crate) use external::{ConsulPrefix, CountedRows, ExternalStorage, StorageLock};
@@ -60,16 +60,12 @@ pub(crate) use interrupt::Interrupt;
 pub use keys::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
 pub(crate) use made_token::{EndedToken, MADE_TOKEN, MadeToken};
 pub use member_health::MemberHealth;
-pub(crate) use member_health::{FALSE_LEADER, ask_quorum, is_false_leader};
+pub(crate) use member_health::{FALSE_LEADER, ask_quorum, is_false_leader, observe_member_health};
 pub(crate) use mount_answers::{MountAnswers, START_PLUGIN};
 pub(crate) use namespaces::{MountedPlugin, Namespaces, UNSEAL_NAMESPACE, name_all};
 pub use origin::{CheckGroup, DataOrigin};
 pub(crate) use overwrite::{GIVE_UP_DATA, OverwritePlan, PLAN_OVERWRITE};
-pub use released::{
-    Context, Error, Result, blocking, free_bytes, migration_lock, observe_member_health,
-    observe_source_server, read_namespaces, read_tables, sealed_data,
-};
-pub(crate) use remedy::Remedy;
+pub use remedy::Remedy;
 pub(crate) use repair::{
     ChosenStore, Diagnosis, EXAMINE_MEMBERS, GivenUpFiles, INDEX_GAP, MemberStore, RecoveredIndex,
     StoreDetails, describe_damage, format_gone,
@@ -78,27 +74,19 @@ pub(crate) use request::{
     Achievement, CheckedCluster, FormerImage, FormerShares, LeaderGap, NewShares, RestartFindings,
     RetiredShares, ReturnPoint, RolledMembers, SilentMounts, TriedChange, VerifiedKeys, name_image,
 };
-#[doc(hidden)]
 pub use request::{KeyRequest, Request};
-pub(crate) use run_context::KEPT_INPUT;
 pub use run_context::{
-    ADD_MEMBERS, API_LIMIT, CLUSTER_SNAPSHOT, CONVERTED_DIRECTORY, ChildNamespaces, CopyWaiter,
-    DATA_ACTIONS, JOIN_CLUSTER, Marker, Readiness, RepositorySource, STORE_KEYS, SnapshotSource,
+    ADD_MEMBERS, API_LIMIT, CLUSTER_SNAPSHOT, CONVERTED_DIRECTORY, ChildNamespaces, Context,
+    CopyWaiter, DATA_ACTIONS, JOIN_CLUSTER, Marker, Readiness, RepositorySource, STORE_KEYS,
+    SnapshotSource,
 };
+pub(crate) use run_context::{KEPT_INPUT, blocking, free_bytes};
 pub(crate) use schedule::{FollowedSchedule, ScheduleBranch, ScheduleTask, TriedSchedule};
 pub(crate) use situation::{Breakage, Cure, Fault, Problem, SPARE_BYTES, Situation, diagnose};
+pub(crate) use source_server::observe_source_server;
 pub use source_server::{NO_FILE_STORAGE, SourceServer, lacks_file_storage};
 pub(crate) use stores::{LeftBehind, VolumeStores};
 pub(crate) use survey::{
     ConnectionResult, FOLLOW_LIMIT, MemberSurvey, ProcessState, Survey, is_set_back,
 };
 pub(crate) use unseals::{RaftLog, UNSEALED_TWICE};
-
-/// The crate's own forms of the items in `released`.
-pub(crate) mod internal {
-    pub(crate) use crate::context::configuration::{read_namespaces, read_tables};
-    pub(crate) use crate::context::error::{Error, Result};
-    pub(crate) use crate::context::member_health::observe_member_health;
-    pub(crate) use crate::context::run_context::{Context, blocking, free_bytes};
-    pub(crate) use crate::context::source_server::observe_source_server;
-}

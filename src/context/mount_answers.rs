@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use secrecy::SecretString;
 
-use super::internal::Result;
+use super::Result;
 use super::{MountedPlugin, Namespaces};
 use crate::bao::{self, Node};
 

@@ -4,7 +4,7 @@
 
 use secrecy::SecretString;
 
-use super::internal::Result;
+use super::Result;
 use crate::bao::{self, Node};
 
 /// The cure of a sealed namespace. Its holders are not those of the cluster's shares.

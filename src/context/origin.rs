@@ -1,11 +1,10 @@
 //! What the operation of a run tells its actions and checks.
 
+use super::Context;
 use super::Source;
-use super::internal::Context;
 use crate::model::StorageKind;
 
 /// The place that the data of a run comes from.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DataOrigin {
     /// The storage of the first member, which serves clients.
@@ -57,7 +56,6 @@ impl DataOrigin {
 }
 
 /// Preflight checks that apply together.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CheckGroup {
     /// Those of the platform, for a run that takes the unseal key from its hook.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use itertools::Itertools;
 use tokio::time::{sleep, timeout};
 
-use super::internal::{Context, Result};
+use super::{Context, Result};
 use super::{UsedAddresses, ensure};
 use crate::event::Level;
 use crate::journal::Mark;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use itertools::Itertools;
 use serde::{Deserialize, Serialize};
 
-use super::internal::Context;
+use super::Context;
 use crate::storage::changes::MountChanges;
 
 /// The kind of action that marks such a run.

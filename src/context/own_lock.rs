@@ -4,7 +4,7 @@
 use serde_json::json;
 use uuid::Uuid;
 
-use super::internal::{Context, Error, Result};
+use super::{Context, Error, Result};
 use crate::journal::Armed;
 use crate::storage::data_dir;
 

@@ -2,7 +2,7 @@
 
 /// The cure of a failure. Hint, next commands, exit code and automatic rollback follow from it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Remedy {
+pub enum Remedy {
     /// The same command may succeed.
     Resume,
     /// A call may have taken effect, and a resumed run finds out.

@@ -8,7 +8,7 @@ use itertools::Itertools;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::internal::{Context, Error, Result};
+use super::{Context, Error, Result};
 use super::{KnownBackup, Problem, Remedy, RunArguments, bail, ensure};
 use crate::model::{counted, quote};
 use crate::storage::StoreLabel;

@@ -5,15 +5,14 @@ use std::path::{Path, PathBuf};
 use secrecy::SecretString;
 use serde::{Deserialize, Serialize};
 
-use super::internal::{Context, Error, Result};
+use super::{Context, Error, Result};
 use super::{Keys, ROOT_TOKEN, RunArguments, Snapshot, Source, decode_share, fact, read_shares};
 use crate::journal::State;
 use crate::model::quote;
-use crate::platform::internal::{PlatformSettings, ServerChange};
 use crate::platform::{NewSeal, SealStage, SecretName};
+use crate::platform::{ServerChange, ServerSettings};
 
 /// The arguments of the command that started such a run. The journal records them: none is secret.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Request {
@@ -26,7 +25,6 @@ pub enum Request {
 }
 
 /// The new unseal or recovery keys that the operator wants.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyRequest {
     pub shares: u32,
@@ -185,9 +183,9 @@ impl Context {
     }
 
     /// Returns what changes the version and the seal.
-    pub(crate) fn settings(&self) -> Result<PlatformSettings<'_>> {
+    pub(crate) fn settings(&self) -> Result<&dyn ServerSettings> {
         let why = "baoctl cannot change the servers of this platform";
-        PlatformSettings::of(self.platform.as_ref()).ok_or_else(|| Error::refused(why))
+        self.platform.settings().ok_or_else(|| Error::refused(why))
     }
 }
 

@@ -13,12 +13,12 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::facts::decode_fact;
-use super::internal::{Error, Result};
 use super::kept_writes::KeptWrites;
 use super::keys::Keys;
 use super::{
     CheckGroup, ClusterAddress, DataOrigin, Fact, Interrupt, OtherCluster, RunArguments, Source,
 };
+use super::{Error, Result};
 use crate::bao::Node;
 use crate::event::{Event, Level, Observer};
 use crate::journal::{ActionState, Mark, State};
@@ -70,7 +70,7 @@ pub const JOIN_CLUSTER: &str = "join-cluster";
 /// The context that actions and checks get from their run.
 #[derive(Clone)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of its own")]
-pub(crate) struct Context {
+pub struct Context {
     /// The platform of the target.
     pub platform: Arc<dyn Platform>,
     /// The platform of the source, if its data moves to another release.
@@ -111,8 +111,6 @@ pub(crate) struct Context {
     pub children: ChildNamespaces,
     /// True if the runbook stops another cluster that has taken the source's place.
     pub stops_other_cluster: bool,
-    /// True if the run adds members to a cluster that has its data.
-    pub adds_members: bool,
     /// Where the operation takes the data from, before preflight has observed that.
     pub planned_origin: DataOrigin,
     /// The preflight checks of the operation.
@@ -132,9 +130,9 @@ pub(crate) struct Context {
     /// Waits for the journal copy; `None` for a run without one.
     pub wait_for_copy: Option<CopyWaiter>,
     /// The arguments that only one command has.
-    pub arguments: RunArguments,
+    pub(crate) arguments: RunArguments,
     /// Set in a rollback that keeps the writes of clients.
-    pub kept_writes: Option<KeptWrites>,
+    pub(crate) kept_writes: Option<KeptWrites>,
     /// The signals so far. An action that only watches may end at the first one.
     pub interrupt: Interrupt,
 }
@@ -207,7 +205,6 @@ impl Context {
             action_index: 0,
             children: ChildNamespaces::Broken,
             stops_other_cluster: false,
-            adds_members: false,
             planned_origin: DataOrigin::Server,
             checks: &[
                 CheckGroup::Platform,

@@ -13,8 +13,8 @@ use serde::de::DeserializeOwned;
 use zeroize::Zeroizing;
 
 use super::configuration::NamespaceRow;
-use super::internal::{Context, Error, Result};
 use super::{Configuration, Keys, Namespace};
+use super::{Context, Error, Result};
 use crate::bao::Mount;
 use crate::platform::config::SHAMIR;
 use crate::storage::barrier::{Barrier, BarrierError, KEYRING, UNSEAL_KEYS};

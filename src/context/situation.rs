@@ -13,8 +13,8 @@ use itertools::Itertools;
 pub(crate) use self::breakage::Breakage;
 pub(crate) use self::fault::{Cure, Fault, Problem, SPARE_BYTES};
 use self::kept_cluster::{KeptCluster, has_data};
-use super::internal::{Error, Result};
 use super::survey::{MemberSurvey, ProcessState, Survey};
+use super::{Error, Result};
 use super::{Remedy, format_gone};
 use crate::model::quote;
 

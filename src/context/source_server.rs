@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Readiness;
-use super::internal::{Context, Error, Result};
+use super::{Context, Error, Result};
 use crate::bao::SealStatus;
 use crate::platform::Platform;
 

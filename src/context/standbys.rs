@@ -4,7 +4,7 @@ use std::path::Path;
 
 use secrecy::SecretString;
 
-use super::internal::{Context, Result};
+use super::{Context, Result};
 use super::{Keys, bail};
 use crate::bao::{self, Node};
 use crate::files::file_error;

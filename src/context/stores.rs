@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use super::internal::{Context, Result};
+use super::{Context, Result};
 use super::{Source, fact};
 use crate::journal::State;
 use crate::model::StorageKind;

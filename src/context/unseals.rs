@@ -6,7 +6,7 @@
 //! stays active beside the new leader, and serves from an old cache. Source: `unsealWithRaft` of
 //! OpenBao.
 
-use super::internal::Context;
+use super::Context;
 
 /// The state of such a member, for the operator.
 pub(crate) const UNSEALED_TWICE: &str =

@@ -1,10 +1,10 @@
 //! The test of the clients' addresses, with which each operation and each rollback ends.
 
 use super::execution_plan::StepAction;
-use super::internal::{Engine, Error, Result};
+use super::{Engine, Error, Result};
 use crate::action::Evidence;
 use crate::check::{AddressTest, test_addresses};
-use crate::context::internal::Context;
+use crate::context::Context;
 use crate::context::{self, Fact, TestedAddresses, UsedAddresses};
 use crate::journal::Record;
 use crate::model::Finding;
@@ -79,7 +79,7 @@ impl Engine<'_> {
 
 fn refuse(action: &StepAction, failed: &Finding, next: &str) -> Error {
     let why = format!("{} ({}). {next}", failed.message, failed.hint);
-    action.failed(context::internal::Error::refused(why))
+    action.failed(context::Error::refused(why))
 }
 
 async fn test_recorded(ctx: &Context) -> TestedAddresses {

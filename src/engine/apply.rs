@@ -7,11 +7,11 @@ use tokio::time::Instant;
 
 use super::election::outlast_election;
 use super::execution_plan::StepAction;
-use super::internal::{Error, Result};
 use super::replicate::IntentKind;
 use super::run::{Engine, StepOutcome};
+use super::{Error, Result};
 use crate::action::{Evidence, Observation, Outcome, new_cluster};
-use crate::context::internal::Context;
+use crate::context::Context;
 use crate::context::{self, Readiness};
 use crate::event::Event;
 use crate::journal::{Phase, Record};
@@ -36,9 +36,9 @@ impl Engine<'_> {
     ) -> Result<StepOutcome> {
         let started = Instant::now();
         self.describe_action(action, ctx).await?;
-        let is_own = !action.get().is_foreign();
-        let observation = if is_own && (*is_observing || !action.get().applies(ctx)) {
-            let observed = action.get().observe(ctx).await;
+        let is_own = !action.inner.is_foreign();
+        let observation = if is_own && (*is_observing || !action.inner.applies(ctx)) {
+            let observed = action.inner.observe(ctx).await;
             observed.map_err(|source| action.failed(source))?
         } else {
             Observation::Pending
@@ -97,14 +97,14 @@ impl Engine<'_> {
             self.confirm_action(action, &ctx).await?;
             let calls = self.describe_action(action, &ctx).await?;
             let read = async || {
-                let before = action.get().read_before(&ctx).await;
+                let before = action.inner.read_before(&ctx).await;
                 before.map_err(|source| action.failed(source))
             };
             let before = self.retry(action, 1, read).await?;
             let intent = IntentKind::Apply(before.facts);
             let armed = self.arm(action, calls, intent).await?;
             let applied = tokio::select! {
-                applied = action.get().apply(&ctx, armed) => applied,
+                applied = action.inner.apply(&ctx, armed) => applied,
                 signal = self.interrupt.wait(if is_read { 1 } else { 2 }) => {
                     return Err(Error::interrupted(signal, !is_read));
                 }
@@ -121,7 +121,7 @@ impl Engine<'_> {
             self.record_failure(action, &source)?;
             self.cancel_cutover(action, &ctx).await?;
             ctx = self.context(action);
-            let is_own = !action.get().is_foreign();
+            let is_own = !action.inner.is_foreign();
             let was_election = is_own
                 && tokio::select! {
                     biased;
@@ -141,7 +141,7 @@ impl Engine<'_> {
     /// Shows the calls that an action is about to make, and returns them.
     async fn describe_action(&self, action: &StepAction, ctx: &Context) -> Result<Vec<String>> {
         let describe = async || {
-            let calls = action.get().describe(ctx).await;
+            let calls = action.inner.describe(ctx).await;
             calls.map_err(|source| action.failed(source))
         };
         let calls = self.retry(action, 1, describe).await?;
@@ -149,9 +149,9 @@ impl Engine<'_> {
         Ok(calls)
     }
 
-    fn record_failure(&self, action: &StepAction, source: &context::internal::Error) -> Result<()> {
+    fn record_failure(&self, action: &StepAction, source: &context::Error) -> Result<()> {
         let why = source.to_string();
-        let is_refusal = matches!(source, context::internal::Error::Refused { .. });
+        let is_refusal = matches!(source, context::Error::Refused { .. });
         self.record(if is_refusal && action.impact == Impact::Once {
             action.refused(why)
         } else {
@@ -164,7 +164,7 @@ impl Engine<'_> {
     ///
     /// A rollback then loses nothing. The open intent of a killed process stays.
     async fn cancel_cutover(&self, action: &StepAction, ctx: &Context) -> Result<()> {
-        let is_cutover = action.get().serves_clients_in(ctx)
+        let is_cutover = action.inner.serves_clients_in(ctx)
             && self.state().phase() == Phase::Cutover
             && self.context(action).earlier_intents() > ctx.earlier_intents();
         if is_cutover && new_cluster::has_stayed_sealed(ctx).await.unwrap_or(false) {
@@ -182,7 +182,7 @@ impl Engine<'_> {
         &self,
         action: &StepAction,
         ctx: &Context,
-        source: &context::internal::Error,
+        source: &context::Error,
         was_election: bool,
     ) -> bool {
         let was_api_away = ctx.outlast_api_failure().await;
@@ -190,9 +190,7 @@ impl Engine<'_> {
         match action.impact {
             Impact::Read | Impact::Change | Impact::Outage => is_transient,
             // Nothing was done: leftovers are not of this try.
-            Impact::Once if matches!(source, context::internal::Error::Refused { .. }) => {
-                is_transient
-            }
+            Impact::Once if matches!(source, context::Error::Refused { .. }) => is_transient,
             Impact::Once => {
                 if source.may_have_effect() && !was_api_away {
                     // A call on its way could still arrive.
@@ -215,7 +213,7 @@ impl Engine<'_> {
         signals: u32,
     ) -> Result<Observation> {
         self.retry(action, signals, async || {
-            let observed = action.get().observe(ctx).await;
+            let observed = action.inner.observe(ctx).await;
             observed.map_err(|source| action.failed(source))
         })
         .await
@@ -241,7 +239,7 @@ impl Engine<'_> {
                 let ctx = self.context(action);
                 let repeats = was_api_away
                     || source.is_transient() && attempt < TRIES
-                    || !action.get().is_foreign()
+                    || !action.inner.is_foreign()
                         && Box::pin(outlast_election(&ctx, source, attempt)).await;
                 (answer, repeats, was_api_away)
             };
@@ -272,7 +270,7 @@ impl Engine<'_> {
         after.add_facts(evidence.facts.clone());
         // A member that does not answer, or an election, may hide the effect for a moment.
         let observe = async || {
-            Ok(match action.get().observe(&after).await? {
+            Ok(match action.inner.observe(&after).await? {
                 Observation::Pending => Readiness::NotYet("not there yet".to_owned()),
                 found => Readiness::Ready(found),
             })
@@ -280,17 +278,17 @@ impl Engine<'_> {
         let what = format!("the effect of {}", action.kind);
         let pause = Duration::from_secs(1);
         let wait = async || match after.wait_for(&what, EFFECT_LIMIT, pause, &observe).await {
-            Err(context::internal::Error::Stuck { what: awaited, .. }) if awaited == what => {
+            Err(context::Error::Stuck { what: awaited, .. }) if awaited == what => {
                 Ok(Observation::Pending)
             }
-            Err(context::internal::Error::Conflict { why, .. }) => Ok(Observation::Conflict(why)),
+            Err(context::Error::Conflict { why, .. }) => Ok(Observation::Conflict(why)),
             observed => observed.map_err(|source| action.failed(source)),
         };
         // The action has acted: the first signal does not stop it.
         let found = match self.retry(action, 2, wait).await? {
             Observation::Done(_) | Observation::NotApplicable(_) => return Ok(()),
             Observation::Conflict(why) | Observation::Redo(why) => why,
-            Observation::Pending => action.get().explain_missing_effect().to_owned(),
+            Observation::Pending => action.inner.explain_missing_effect().to_owned(),
         };
         let (step, kind) = action.names();
         Err(Error::EffectMissing { step, kind, found })
@@ -315,7 +313,7 @@ impl Engine<'_> {
             seconds: started.elapsed().as_secs_f64(),
             summary: evidence.summary,
             facts: evidence.facts,
-            serves_clients: action.get().serves_clients_in(&self.context(action)),
+            serves_clients: action.inner.serves_clients_in(&self.context(action)),
         })?;
         Ok(StepOutcome::Continue)
     }
@@ -336,7 +334,7 @@ impl Engine<'_> {
         });
     }
 
-    fn show_retry(&self, action: &StepAction, attempt: u32, source: &context::internal::Error) {
+    fn show_retry(&self, action: &StepAction, attempt: u32, source: &context::Error) {
         self.observer.observe(&Event::Retry {
             step: action.step.clone(),
             action: action.kind.to_owned(),

@@ -1,7 +1,7 @@
 //! Makes the checks of a rollback without starting one, for `history`.
 
-use super::internal::{Engine, Error};
-use crate::action::internal::lost_writes;
+use super::{Engine, Error};
+use crate::action::lost_writes;
 use crate::action::previous_release;
 use crate::context::{self, Keys};
 use crate::platform;
@@ -14,15 +14,15 @@ pub(crate) enum RollbackVerdict {
     Unchecked(String),
 }
 
-impl From<context::internal::Error> for RollbackVerdict {
-    fn from(error: context::internal::Error) -> Self {
+impl From<context::Error> for RollbackVerdict {
+    fn from(error: context::Error) -> Self {
         match error {
-            context::internal::Error::Refused { .. }
-            | context::internal::Error::WrongKey { .. }
-            | context::internal::Error::Storage(_)
-            | context::internal::Error::Platform(
-                platform::Error::Refused(_) | platform::Error::Storage(_),
-            ) => Self::Refused(error.to_string()),
+            context::Error::Refused { .. }
+            | context::Error::WrongKey { .. }
+            | context::Error::Storage(_)
+            | context::Error::Platform(platform::Error::Refused(_) | platform::Error::Storage(_)) => {
+                Self::Refused(error.to_string())
+            }
             _ => Self::Unchecked(error.to_string()),
         }
     }

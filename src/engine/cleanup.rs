@@ -2,12 +2,12 @@
 
 use super::RunOutcome;
 use super::execution_plan::{ExecutionPlan, Step, number_actions};
-use super::internal::{Engine, Error, Result};
+use super::{Engine, Error, Result};
 use crate::action::cleanup::{
     CheckNewCluster, KeepLastCopies, KeepSnapshot, RemoveDataCopies, RemoveEarlierCopies,
     RemoveLeftovers, RemoveMovedRaftFiles, RemoveSourceData,
 };
-use crate::action::internal::{Action, ActionSpec};
+use crate::action::{Action, ActionSpec};
 use crate::action::{DeleteRetiredKeys, Observation, RemoveKept};
 use crate::event::{Confirmation, Level, Question};
 use crate::journal::{CLEANUP, KEEP_SNAPSHOT, Record};
@@ -107,7 +107,7 @@ impl Engine<'_> {
             let ctx = self.context(action);
             match self.observe_state(action, &ctx, 1).await? {
                 Observation::Pending | Observation::Redo(_) => {
-                    let calls = action.get().describe(&ctx).await;
+                    let calls = action.inner.describe(&ctx).await;
                     for call in calls.map_err(|source| action.failed(source))? {
                         self.note(Level::Info, call);
                     }
@@ -148,7 +148,7 @@ impl Engine<'_> {
         for action in remaining {
             self.stop_if_interrupted()?;
             let ctx = self.context(action);
-            self.show_start(action, action.get().title(&ctx));
+            self.show_start(action, action.inner.title(&ctx));
             let outcome = self.run_action(action, ctx).await;
             // The operator has just learnt that the keys fail, and may need the rollback.
             if matches!(outcome, Err(Error::Action { .. })) && self.state().can_cancel_cleanup() {

@@ -4,12 +4,12 @@ use super::consent::{list_all_warnings, list_fitting_warnings};
 use super::error::{ANSWER_LIMIT, HOPELESS_LIMIT};
 use super::execution_plan::{Step, StepAction};
 use super::fact;
-use super::internal::{Error, Result};
 use super::max_outage::{check_estimate, estimate_next_outage, estimate_time_to_serve};
 use super::run::Engine;
+use super::{Error, Result};
 use crate::action::credentials::warn_of_outage;
 use crate::context::CTRL_C;
-use crate::context::internal::Context;
+use crate::context::Context;
 use crate::context::{Checks, Source};
 use crate::event::{Answer, ApprovedBy, Confirmation, Question};
 use crate::journal::{self, Record, State};
@@ -35,13 +35,13 @@ impl Engine<'_> {
         let state = self.state();
         let consent = self.plan.operation().profile().consent;
         let is_idle =
-            |it: &StepAction| Some(it.kind) == consent && !it.get().applies(&self.context(it));
+            |it: &StepAction| Some(it.kind) == consent && !it.inner.applies(&self.context(it));
         // A repair that finds nothing broken has nothing to ask.
         let has_consent =
             self.plan.has_point_of_consent_passed(&state) || step.actions.iter().any(is_idle);
         let remaining = step.actions.iter().filter(|it| !it.is_done(&state));
         let impact = |action: &StepAction| {
-            let is_covered = has_consent && (state.is_in_outage() || !action.get().is_foreign());
+            let is_covered = has_consent && (state.is_in_outage() || !action.inner.is_foreign());
             if is_covered {
                 Impact::Read
             } else {
@@ -69,7 +69,7 @@ impl Engine<'_> {
         let own = step
             .actions
             .iter()
-            .flat_map(|it| it.get().describe_consequences(&self.context(it)));
+            .flat_map(|it| it.inner.describe_consequences(&self.context(it)));
         let mut consequences: Vec<String> = own.collect();
         let (has_outage, is_attended) = (consequences.is_empty(), self.operator.can_wait());
         consequences
@@ -282,7 +282,7 @@ impl Engine<'_> {
             let state = self.state();
             check_estimate(self.plan, &state, Impact::Outage, state.max_outage())?;
         }
-        let Some((text, confirmation)) = action.get().asks(ctx) else {
+        let Some((text, confirmation)) = action.inner.asks(ctx) else {
             return Ok(());
         };
         let state = self.state();

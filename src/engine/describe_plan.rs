@@ -1,7 +1,7 @@
 //! The plan as it is shown, with the progress of the run.
 
 use super::{ExecutionPlan, Step, StepAction};
-use crate::context::internal::Context;
+use crate::context::Context;
 use crate::event::{Plan, PlannedAction, PlannedStep};
 use crate::journal::State;
 use crate::model::Impact;
@@ -18,7 +18,7 @@ pub fn describe_plan(
     let state = state.unwrap_or(&nothing);
     let action = |action: &StepAction| PlannedAction {
         kind: action.kind.to_owned(),
-        title: action.get().title(ctx),
+        title: action.inner.title(ctx),
         impact: action.impact,
         done: action.is_done(state),
     };

@@ -11,11 +11,11 @@ pub(super) const ANSWER_LIMIT: Duration = Duration::from_mins(5);
 pub(super) const HOPELESS_LIMIT: Duration = Duration::from_secs(30);
 
 /// The result of a run.
-pub(crate) type Result<T> = std::result::Result<T, Error>;
+pub type Result<T> = std::result::Result<T, Error>;
 
 /// The error that ended a run. The journal has what was done until then.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Error {
+pub enum Error {
     /// `--from` or `--until` names a step that the runbook does not have.
     #[error("runbook `{runbook}` has no step `{given}`; its steps are {}", steps.join(", "))]
     NoSuchStep {
@@ -97,7 +97,7 @@ pub(crate) enum Error {
         /// The action's kind.
         kind: String,
         /// Why.
-        source: context::internal::Error,
+        source: context::Error,
     },
     /// An action succeeded, and its effect cannot be observed.
     #[error("{step}: {kind} succeeded, but its effect is missing: {found}")]
@@ -145,13 +145,13 @@ pub(crate) enum Error {
     #[error("cannot roll back: {source}")]
     CannotRollBack {
         /// Why.
-        source: context::internal::Error,
+        source: context::Error,
     },
     /// The writes of clients could not be counted or saved.
     #[error("cannot save the new cluster: {source}. Nothing was changed")]
     ExportFailed {
         /// Why.
-        source: context::internal::Error,
+        source: context::Error,
     },
     /// The leftovers of the run are removed.
     #[error(
@@ -242,16 +242,13 @@ impl Error {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::context::internal::Error as ActionError;
+    use crate::context::Error as ActionError;
 
     #[test]
-    fn conflict_keeps_its_remedy_and_the_released_error_its_text() {
+    fn conflict_keeps_its_remedy() {
         let plan = crate::engine::ExecutionPlan::landing(Duration::ZERO);
         let error =
             plan.steps[0].actions[0].failed(ActionError::conflict(Remedy::OtherKeys, "why"));
         assert_eq!(error.remedy(), Remedy::OtherKeys);
-        let (text, released) = (error.to_string(), crate::engine::Error::from(error));
-        assert!(matches!(released, crate::engine::Error::Conflict { .. }));
-        assert_eq!(released.to_string(), text);
     }
 }

@@ -2,9 +2,9 @@
 
 use std::ops::RangeInclusive;
 
-use super::internal::{Error, Result};
-use crate::action::internal::Action;
-use crate::context::internal::Context;
+use super::{Error, Result};
+use crate::action::Action;
+use crate::context::Context;
 use crate::context::{self, EstimateBuilder, Remedy, Timings};
 use crate::earlier;
 use crate::event::{Confirmation, Question};
@@ -51,7 +51,7 @@ pub struct StepAction {
     /// Its impact.
     pub impact: Impact,
     /// Its implementation.
-    pub inner: Box<dyn crate::action::Action>,
+    pub(crate) inner: Box<dyn Action>,
 }
 
 impl ExecutionPlan {
@@ -59,7 +59,7 @@ impl ExecutionPlan {
     pub fn new(runbook: &Runbook) -> Self {
         let voters = runbook.replicas;
         let step = |step: &runbook::Step| {
-            let specs = step.list_actions();
+            let specs = &step.actions;
             let actions = specs
                 .iter()
                 .map(|it| (it.kind(), it.impact(), it.build(voters)));
@@ -78,7 +78,7 @@ impl ExecutionPlan {
         steps.retain(|step| !step.actions.is_empty());
         // Once a member serves, another switch only adds members.
         let actions = steps.iter_mut().flat_map(|step| &mut step.actions);
-        let later = actions.skip_while(|it| !it.get().serves_clients());
+        let later = actions.skip_while(|it| !it.inner.serves_clients());
         for action in later.filter(|it| it.kind == "switch-to-raft") {
             action.impact = Impact::Change;
         }
@@ -93,7 +93,7 @@ impl ExecutionPlan {
     #[must_use]
     pub(crate) fn fit_to(mut self, ctx: &Context) -> Self {
         for action in self.steps.iter_mut().flat_map(|step| &mut step.actions) {
-            if !action.get().applies(ctx) {
+            if !action.inner.applies(ctx) {
                 action.impact = Impact::Read;
             }
         }
@@ -127,7 +127,7 @@ impl ExecutionPlan {
             if estimate.is_whole() {
                 break;
             }
-            action.get().estimate(&mut estimate);
+            action.inner.estimate(&mut estimate);
             estimate.add(0.0, PAUSE + READS * timings.read_entry);
         }
         estimate.is_whole().then_some(estimate)
@@ -191,7 +191,7 @@ pub(super) fn number_actions(
         index,
         kind,
         impact,
-        inner: Into::into(inner),
+        inner,
     };
     actions.map(number).collect()
 }
@@ -221,14 +221,6 @@ impl Step {
 }
 
 impl StepAction {
-    /// Returns its implementation in the form that the crate works with.
-    pub(crate) fn get(&self) -> &dyn Action {
-        match (*self.inner).as_internal() {
-            Some(own) => own.0,
-            None => &self.inner,
-        }
-    }
-
     /// True when the action has a result.
     pub fn is_done(&self, state: &State) -> bool {
         state.is_done(&self.step, self.index)
@@ -240,10 +232,10 @@ impl StepAction {
     }
 
     /// Creates the error of a failed call.
-    pub(super) fn failed(&self, source: context::internal::Error) -> Error {
+    pub(super) fn failed(&self, source: context::Error) -> Error {
         let (step, kind) = self.names();
         match source {
-            context::internal::Error::Conflict { why, remedy } => Error::Conflict {
+            context::Error::Conflict { why, remedy } => Error::Conflict {
                 step,
                 kind,
                 why,
@@ -255,7 +247,7 @@ impl StepAction {
 
     /// Creates the error of a state that the action must not change.
     pub(super) fn conflict(&self, why: String) -> Error {
-        self.failed(context::internal::Error::conflict(Remedy::ByHand, why))
+        self.failed(context::Error::conflict(Remedy::ByHand, why))
     }
 
     /// Creates a question about the action, with one consequence.
@@ -297,11 +289,7 @@ impl StepRange {
     }
 
     /// Resolves the range to indexes. Every step before it must be done.
-    pub(crate) fn find_steps(
-        &self,
-        plan: &ExecutionPlan,
-        state: &State,
-    ) -> Result<RangeInclusive<usize>> {
+    pub fn find_steps(&self, plan: &ExecutionPlan, state: &State) -> Result<RangeInclusive<usize>> {
         let find = |id: &Option<String>, default: usize| match id {
             None => Ok(default),
             Some(id) => plan.find_step(id),

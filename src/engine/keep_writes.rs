@@ -1,12 +1,12 @@
 //! The rollback that takes the new cluster's data back to the source.
 
 use super::execution_plan::StepAction;
-use super::internal::{Engine, Error, Result};
+use super::{Engine, Error, Result};
 use super::{RollbackOptions, RunOutcome};
 use crate::action::KeepWrites;
-use crate::action::internal::lost_writes::check_no_other_members;
+use crate::action::lost_writes::check_no_other_members;
+use crate::context::Context;
 use crate::context::DATA_ACTIONS;
-use crate::context::internal::Context;
 use crate::journal::{KEEP_WRITES, LostWrites};
 use crate::model::Impact;
 
@@ -54,7 +54,7 @@ impl Engine<'_> {
             }
             let stops = |kind| STOPPING.contains(&kind) || DATA_ACTIONS.contains(&kind);
             let at = actions.iter().position(|it| stops(it.0.kind));
-            let calls = own.get().describe_undo(&ctx).map_err(fails)?;
+            let calls = own.inner.describe_undo(&ctx).map_err(fails)?;
             actions.insert(at.unwrap_or(0), (&own, calls));
         }
         if serves {

@@ -6,11 +6,11 @@ use tokio::time::Instant;
 
 use super::RunOutcome;
 use super::execution_plan::{ExecutionPlan, Step, StepAction, number_actions};
-use super::internal::{Engine, Error, Result};
 use super::replicate::IntentKind;
-use crate::action::internal::Action;
+use super::{Engine, Error, Result};
+use crate::action::Action;
 use crate::action::{Evidence, Observation, Outcome, ReturnToSource};
-use crate::context::internal::Context;
+use crate::context::Context;
 use crate::event::Level;
 use crate::journal::{LAND, RETURN_TO_SOURCE, Record};
 use crate::model::{ActionStatus, Impact};
@@ -53,7 +53,7 @@ impl Engine<'_> {
                 }
             }
             self.record(Record::resumed(None, None, false))?;
-            self.show_start(action, action.get().title(&ctx));
+            self.show_start(action, action.inner.title(&ctx));
             let state = self.state();
             let mut end = Record::Finished;
             let result = if state.is_rolling_back() && !state.is_cleaning_up() {
@@ -86,10 +86,10 @@ impl Engine<'_> {
     /// Records the return as an undo, that of the suspension: a run that rolls back does nothing else.
     async fn return_after_rollback(&self, action: &StepAction, ctx: &Context) -> Result<()> {
         let (started, failed) = (Instant::now(), |source| action.failed(source));
-        let calls = action.get().describe(ctx).await.map_err(failed)?;
+        let calls = action.inner.describe(ctx).await.map_err(failed)?;
         let armed = self.arm(action, calls, IntentKind::Undo).await?;
         let outcome = tokio::select! {
-            returned = action.get().apply(ctx, armed) => returned.map_err(failed)?,
+            returned = action.inner.apply(ctx, armed) => returned.map_err(failed)?,
             signal = self.interrupt.wait(2) => return Err(Error::interrupted(signal, true)),
         };
         let (Outcome::Done(Evidence { summary, .. }) | Outcome::Rewind { why: summary, .. }) =

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::error::HOPELESS_LIMIT;
 use super::execution_plan::{ExecutionPlan, Step, StepAction, StepRange};
-use super::internal::{Engine, Error, Result};
+use super::{Engine, Error, Result};
 use super::{RollbackOptions, RunOutcome};
 use crate::context::{AttachTime, Remedy, Timings, fact};
 use crate::event::{Confirmation, Level, OutageEstimate};

@@ -15,7 +15,6 @@ mod land;
 mod max_outage;
 mod meter;
 mod previous_release;
-mod released;
 mod replicate;
 mod rollback;
 mod run;
@@ -28,19 +27,13 @@ pub use crate::operation::{had_no_clients, has_joined, has_other_cluster};
 pub(crate) use check_rollback::RollbackVerdict;
 pub(crate) use cleanup::{CleanupScope, RunSecrets};
 pub(crate) use confirm::EARLIER_ROLLBACKS;
+pub(crate) use describe_plan::describe_plan;
+pub use error::{Error, Result};
 pub use execution_plan::{ExecutionPlan, Step, StepAction, StepRange};
+pub(crate) use max_outage::check_max_outage;
 pub use max_outage::estimate_outage;
 pub use meter::ActionMeter;
-pub use released::{Engine, Error, Result, check_max_outage, describe_plan};
 pub use replicate::JournalReplicator;
 pub use rollback::{RollbackOptions, describe_lost_writes};
 pub(crate) use run::lock_journal;
-pub use run::{RunOutcome, SharedJournal};
-
-/// The crate's own forms of the items in `released`.
-pub(crate) mod internal {
-    pub(crate) use crate::engine::describe_plan::describe_plan;
-    pub(crate) use crate::engine::error::{Error, Result};
-    pub(crate) use crate::engine::max_outage::check_max_outage;
-    pub(crate) use crate::engine::run::Engine;
-}
+pub use run::{Engine, RunOutcome, SharedJournal};

@@ -1,7 +1,7 @@
 //! The actions outside the runbook that keep a rollback possible, and that take it to Git.
 
 use super::execution_plan::StepAction;
-use super::internal::{Engine, Result};
+use super::{Engine, Result};
 use crate::action::{KEEP_REVISIONS, KeepRevisions, RETURN_REPOSITORY, ReturnRepository};
 
 impl Engine<'_> {
@@ -10,7 +10,7 @@ impl Engine<'_> {
         let action = self.action_at_end(3, KEEP_REVISIONS, Box::new(KeepRevisions));
         let ctx = self.context(&action);
         if self.journal.is_some() && !action.is_done(&ctx.state) && KeepRevisions::applies(&ctx) {
-            self.show_start(&action, action.get().title(&ctx));
+            self.show_start(&action, action.inner.title(&ctx));
             self.run_action(&action, ctx).await?;
         }
         Ok(())

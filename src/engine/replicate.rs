@@ -19,10 +19,10 @@ use tokio::time::{Instant, interval, sleep, timeout};
 
 use super::RunOutcome;
 use super::execution_plan::StepAction;
-use super::internal::{Engine, Error, Result};
 use super::run::{SharedJournal, lock_journal};
+use super::{Engine, Error, Result};
 use crate::context::API_LIMIT;
-use crate::context::internal::Context;
+use crate::context::Context;
 use crate::event::Level;
 use crate::journal::{Armed, JournalCopy, JournalCopyError, Phase, Record};
 use crate::model::{Failure, Impact};
@@ -221,7 +221,7 @@ impl Engine<'_> {
             let check = || limit_time(replicator.copy.check());
             retry_call(check).await.map_err(failed)?;
         }
-        let serves_clients = action.get().serves_clients_in(&self.context(action));
+        let serves_clients = action.inner.serves_clients_in(&self.context(action));
         let armed = {
             let mut journal = lock_journal(journal);
             let (step, index, kind) = (&action.step, action.index, action.kind);

@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use super::RunOutcome;
 use super::confirm::describe_approval;
 use super::execution_plan::StepAction;
-use super::internal::{Engine, Error, Result};
 use super::undo::Undo;
-use crate::action::internal::lost_writes;
+use super::{Engine, Error, Result};
+use crate::action::lost_writes;
 use crate::action::{
     credentials, last_writes, mounts, new_cluster, previous_release, rollback_trial, served_store,
 };
-use crate::context::internal::Context;
+use crate::context::Context;
 use crate::context::{self, DATA_ACTIONS, Timings, fact};
 use crate::event::{ApprovedBy, Confirmation, Level, Question};
 use crate::journal::{self, Armed, LostWrites, Mark, Record};
@@ -166,7 +166,7 @@ impl Engine<'_> {
         &self,
         what: &str,
         by: ApprovedBy,
-        trial: impl AsyncFnOnce(&Context, &Armed) -> context::internal::Result<()>,
+        trial: impl AsyncFnOnce(&Context, &Armed) -> context::Result<()>,
     ) -> Result<()> {
         let ctx = &self.observing_context();
         let has_ended = self.state().ended_at().is_some();
@@ -227,7 +227,7 @@ impl Engine<'_> {
                 && let Some(file) = files.iter().find(|it| it.exists())
             {
                 let why = format!("{} already exists; name a new file", file.display());
-                let source = context::internal::Error::refused(why);
+                let source = context::Error::refused(why);
                 return Err(Error::ExportFailed { source });
             }
         }
@@ -287,7 +287,7 @@ impl Engine<'_> {
             return Ok(Some(why.to_owned()));
         }
         for (action, _) in self.actions_to_undo() {
-            let found = action.get().check_undo(&self.context(action)).await;
+            let found = action.inner.check_undo(&self.context(action)).await;
             if let Some(why) = found.map_err(|source| Error::CannotRollBack { source })? {
                 return Ok(Some(why));
             }

@@ -6,11 +6,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::time::Instant;
 
 use super::execution_plan::{ExecutionPlan, Step, StepAction, StepRange};
-use super::internal::{Error, Result};
 use super::meter::ActionMeter;
 use super::replicate::JournalReplicator;
+use super::{Error, Result};
 use super::{Interrupt, RollbackOptions};
-use crate::context::internal::Context;
+use crate::context::Context;
 use crate::event::{Event, Level, Observer, Operator};
 use crate::journal::{Journal, Record, State};
 use crate::model::{Impact, StepStatus};
@@ -25,7 +25,7 @@ pub(crate) fn lock_journal(journal: &SharedJournal) -> MutexGuard<'_, Journal> {
 }
 
 /// Runs a plan.
-pub(crate) struct Engine<'plan> {
+pub struct Engine<'plan> {
     /// The plan.
     pub plan: &'plan ExecutionPlan,
     /// The steps to run.
@@ -130,7 +130,7 @@ impl Engine<'_> {
             if action.is_done(&state) {
                 continue;
             }
-            let missing = action.get().lacks(&self.context(action)).await;
+            let missing = action.inner.lacks(&self.context(action)).await;
             if let Some(why) = missing.map_err(|source| action.failed(source))? {
                 return Err(action.conflict(why));
             }
@@ -174,7 +174,7 @@ impl Engine<'_> {
             self.stop_if_interrupted()?;
             self.enforce_max_outage(action).await?;
             let ctx = self.context(action);
-            self.show_start(action, action.get().title(&ctx));
+            self.show_start(action, action.inner.title(&ctx));
             let outcome = match &self.journal {
                 None => self.preview_action(action, &ctx, is_observing).await?,
                 Some(_) => self.run_action(action, ctx).await?,
@@ -198,7 +198,7 @@ impl Engine<'_> {
     /// Returns the impact of a step, as far as the run knows by now.
     pub(super) fn label_step(&self, step: &Step) -> Impact {
         let label = |action: &StepAction| {
-            if action.get().keeps_clients_served(&self.context(action)) {
+            if action.inner.keeps_clients_served(&self.context(action)) {
                 return action.impact.min(Impact::Change);
             }
             action.impact

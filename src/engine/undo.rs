@@ -4,8 +4,8 @@ use tokio::time::Instant;
 
 use super::RunOutcome;
 use super::execution_plan::StepAction;
-use super::internal::{Engine, Error, Result};
 use super::replicate::IntentKind;
+use super::{Engine, Error, Result};
 use crate::action::{UndoRole, new_cluster, previous_release};
 use crate::event::Level;
 use crate::journal::{FOLLOW_SCHEDULE, KEEP_WRITES, Record, VERIFY_KEYS};
@@ -26,7 +26,7 @@ impl Engine<'_> {
         if let Some(action) = self.find_repository_undo() {
             self.show_calls(
                 &action,
-                action.get().describe_undo(&ctx).unwrap_or_default(),
+                action.inner.describe_undo(&ctx).unwrap_or_default(),
             );
         }
         RunOutcome::Planned
@@ -47,7 +47,7 @@ impl Engine<'_> {
             if known.intents == 0 || known.undone || is_ordered && is_past_undone {
                 continue;
             }
-            let calls = action.get().describe_undo(&self.context(action)).ok();
+            let calls = action.inner.describe_undo(&self.context(action)).ok();
             left.extend(calls.filter(|it| !it.is_empty()).map(|it| (action, it)));
         }
         left.reverse();
@@ -115,15 +115,15 @@ impl Engine<'_> {
         } else {
             "undo: "
         };
-        self.show_start(action, format!("{lead}{}", action.get().title(&ctx)));
-        let calls = action.get().describe_undo(&ctx);
+        self.show_start(action, format!("{lead}{}", action.inner.title(&ctx)));
+        let calls = action.inner.describe_undo(&ctx);
         let calls = calls.map_err(|source| action.failed(source))?;
         self.show_calls(action, calls.clone());
         // An undo may be repeated: a source that the migration lock keeps from starting has a
         // container only now and then.
         let undo = async || {
             let armed = self.arm(action, calls.clone(), IntentKind::Undo).await?;
-            let undone = action.get().undo(&ctx, armed).await;
+            let undone = action.inner.undo(&ctx, armed).await;
             undone.map_err(|source| action.failed(source))
         };
         let summary = self.retry(action, 2, undo).await?;

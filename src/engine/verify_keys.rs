@@ -1,8 +1,8 @@
 //! The actions that end each operation, after the last step of its runbook.
 
 use super::execution_plan::StepAction;
-use super::internal::{Engine, Result};
-use crate::action::internal::Action;
+use super::{Engine, Result};
+use crate::action::Action;
 use crate::action::{EndToken, FollowSchedule, VerifyKeys};
 use crate::context::MadeToken;
 use crate::event::Level;
@@ -20,7 +20,7 @@ impl Engine<'_> {
             index: own.map(|it| it.index + 1).max().unwrap_or_default(),
             kind: VERIFY_KEYS,
             impact: Impact::Change,
-            inner: (Box::new(VerifyKeys) as Box<dyn Action>).into(),
+            inner: Box::new(VerifyKeys),
         }
     }
 
@@ -35,7 +35,7 @@ impl Engine<'_> {
         StepAction {
             index: closing.index + offset,
             kind,
-            inner: inner.into(),
+            inner,
             ..closing
         }
     }
@@ -57,7 +57,7 @@ impl Engine<'_> {
         } else if state.is_rolling_back() {
             return self.undo_and_record(&action).await;
         }
-        self.show_start(&action, action.get().title(&ctx));
+        self.show_start(&action, action.inner.title(&ctx));
         match &self.journal {
             None => self
                 .preview_action(&action, &ctx, &mut false)
@@ -72,7 +72,7 @@ impl Engine<'_> {
         let action = self.action_at_end(5, END_TOKEN, Box::new(EndToken));
         let ctx = self.context(&action);
         if ctx.find::<MadeToken>().is_some() && !action.is_done(&ctx.state) {
-            self.show_start(&action, action.get().title(&ctx));
+            self.show_start(&action, action.inner.title(&ctx));
             self.run_action(&action, ctx).await?;
         }
         Ok(())
@@ -88,7 +88,7 @@ impl Engine<'_> {
         self.stop_if_interrupted()?;
         self.keep_revisions().await?;
         let ctx = self.context(&action);
-        self.show_start(&action, action.get().title(&ctx));
+        self.show_start(&action, action.inner.title(&ctx));
         match &self.journal {
             None => self.preview_action(&action, &ctx, &mut false).await?,
             Some(_) => self.run_action(&action, ctx).await?,

@@ -1,8 +1,8 @@
 //! Undoes single actions before the outage, so that the run does them again later.
 
 use super::execution_plan::StepAction;
-use super::internal::{Engine, Error, Result};
 use super::replicate::IntentKind;
+use super::{Engine, Error, Result};
 use crate::action::Observation;
 use crate::event::Level;
 use crate::journal::Record;
@@ -13,7 +13,7 @@ impl Engine<'_> {
     pub(super) async fn withdraw_outdated(&self) -> Result<Option<usize>> {
         let mut first = None;
         for action in self.list_withdrawable() {
-            if let Some(why) = action.get().explain_outdated(&self.context(action)) {
+            if let Some(why) = action.inner.explain_outdated(&self.context(action)) {
                 self.withdraw(action, why).await?;
                 first = self.plan.position(&action.step);
             }
@@ -26,7 +26,7 @@ impl Engine<'_> {
     /// A failure is only a warning: the error of the run, and its `changed:`, say more.
     pub(super) async fn withdraw_before_stop(&self) {
         for action in self.list_withdrawable() {
-            let Some(why) = action.get().explain_harm_of_stop() else {
+            let Some(why) = action.inner.explain_harm_of_stop() else {
                 continue;
             };
             let withdraw = async {
@@ -47,7 +47,7 @@ impl Engine<'_> {
         let has_stopped_server = |it: &StepAction| {
             let result = state.result(&it.step, it.index);
             it.impact > Impact::Change
-                && !it.get().is_foreign()
+                && !it.inner.is_foreign()
                 && result.is_some_and(|it| it.status != ActionStatus::NotApplicable)
         };
         if self.journal.is_none()
@@ -66,12 +66,12 @@ impl Engine<'_> {
     }
 
     async fn withdraw(&self, action: &StepAction, why: String) -> Result<()> {
-        let calls = action.get().describe_undo(&self.context(action));
+        let calls = action.inner.describe_undo(&self.context(action));
         let calls = calls.map_err(|source| action.failed(source))?;
         let undo = async || {
             let intent = IntentKind::Withdraw(why.clone());
             let armed = self.arm(action, calls.clone(), intent).await?;
-            let undone = action.get().undo(&self.context(action), armed).await;
+            let undone = action.inner.undo(&self.context(action), armed).await;
             undone.map_err(|source| action.failed(source))
         };
         let summary = self.retry(action, 2, undo).await?;

@@ -12,7 +12,7 @@ use super::find::{choice, foreign};
 use super::render::compare::compare;
 use super::render::secrets::EncryptedField;
 use super::{Change, Error, Release, Result, ensure};
-use crate::platform::internal::ServerChange;
+use crate::platform::ServerChange;
 
 /// What a run has changed in a release on Raft.
 #[derive(Clone)]

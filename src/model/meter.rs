@@ -21,7 +21,6 @@ pub trait Meter: Send + Sync {
     /// Names what the operation waits for, for example `2 of 3 voters`.
     fn waiting(&self, what: &str);
     /// True to end the waits of the released `return_to_source`. A run has its signals in its context.
-    #[doc(hidden)]
     fn is_interrupted(&self) -> bool {
         false
     }

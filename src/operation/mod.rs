@@ -26,12 +26,12 @@ pub(crate) use reseed::is_cluster_of_run;
 pub(crate) use route::{choose_route, list_routes};
 pub use {join::has_joined, source::had_no_clients, source::has_other_cluster};
 
-use crate::action::STOP_OTHER_CLUSTER;
-use crate::context::internal::Context;
+use crate::action::{ActionSpec, STOP_OTHER_CLUSTER};
+use crate::context::Context;
 use crate::context::{CheckGroup, ChildNamespaces, DataOrigin};
 use crate::journal::State;
 use crate::model::Syntax;
-use crate::runbook::{Loaded, Runbook, Step};
+use crate::runbook::{Loaded, Runbook};
 
 /// The meaning of a run. No method has a default: a new operation has to answer each.
 pub(crate) trait Operation: Sync {
@@ -219,7 +219,7 @@ pub(crate) enum Service {
 
 /// Kind of a run. Each has its own command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum RunKind {
+pub enum RunKind {
     /// Moves the data of a server to Raft, or follows a runbook without a migration.
     Migrate,
     /// Moves the data of a HashiCorp Vault to an empty release beside it.
@@ -321,8 +321,8 @@ fn has(runbook: &Runbook, kind: &str) -> bool {
 }
 
 fn list_kinds(runbook: &Runbook) -> impl Iterator<Item = &'static str> {
-    let actions = runbook.steps.iter().flat_map(Step::list_actions);
-    actions.map(|it| it.kind())
+    let actions = runbook.steps.iter().flat_map(|step| &step.actions);
+    actions.map(ActionSpec::kind)
 }
 
 /// Tells the actions and checks of a run what its runbook means.
@@ -334,7 +334,6 @@ pub(crate) fn inform(runbook: &Runbook, ctx: Context) -> Context {
         kinds: list_kinds(runbook).collect(),
         children: find_children(|kind| has(runbook, kind)),
         stops_other_cluster: has(runbook, STOP_OTHER_CLUSTER),
-        adds_members: *profile.command == scale::COMMAND,
         ..ctx
     }
 }

@@ -2,8 +2,8 @@
 
 use super::{migrate, restore};
 use crate::check::{NAMESPACE_RUNBOOK, TESTED_VERSION};
+use crate::context::Context;
 use crate::context::Keys;
-use crate::context::internal::Context;
 use crate::model::{StorageKind, parse_version};
 use crate::platform::{Platform, find_auto_seal};
 

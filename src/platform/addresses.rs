@@ -5,7 +5,6 @@ use std::sync::Arc;
 use crate::bao::Node;
 
 /// A Service, or a listener of a server on this machine.
-#[doc(hidden)]
 pub struct ClientAddress {
     /// Its name for people and in the journal, for example `Service openbao`.
     pub(crate) name: String,

@@ -91,7 +91,6 @@ pub trait AutomationControl: Send + Sync {
         Ok(String::new())
     }
     /// Does the same, and ends its waits once `must_stop` holds.
-    #[doc(hidden)]
     async fn return_to_source_until(
         &self,
         watch: Duration,

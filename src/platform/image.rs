@@ -1,6 +1,6 @@
 //! The names of container images.
 
-use super::internal::ServerChange;
+use super::ServerChange;
 
 /// Returns the image with a version in place of its tag and digest; unchanged for `None`.
 pub(crate) fn image_of_version(image: &str, version: Option<&str>) -> String {

@@ -16,7 +16,6 @@ mod network;
 mod next_start;
 mod pebbledb;
 mod release;
-mod released;
 mod repairs;
 pub(crate) mod retention;
 mod rollback;
@@ -33,7 +32,6 @@ use std::path::Path;
 
 use async_trait::async_trait;
 
-#[doc(hidden)]
 pub use addresses::ClientAddress;
 pub(crate) use addresses::{AddressRole, Endpoint};
 pub use automation::{Automation, AutomationControl, JobState, Jobs, ReleaseMaker, SuspendedBy};
@@ -41,7 +39,6 @@ pub use backups::{BackupSystem, Backups};
 pub use clients::{Client, Clients, FoundClients, name_some};
 pub use error::{Error, Result};
 pub(crate) use error::{bail, ensure, refused};
-#[doc(hidden)]
 pub use network::ClosedServices;
 pub use network::Network;
 pub use pebbledb::{PEBBLEDB_LOCK, is_pebbledb_file};
@@ -50,37 +47,22 @@ pub use release::{
     Release, ReleaseChange, ReleaseControl, SwitchPlan,
 };
 pub(crate) use release::{describe_unseal, find_auto_seal};
-#[doc(hidden)]
-pub use released::{ServerChange, ServerSettings};
-#[doc(hidden)]
 pub use repairs::{RaftFiles, Repairs, ReturnToRaft};
-#[doc(hidden)]
 pub use rollback::RollbackKeeper;
-#[doc(hidden)]
 pub use schedule::{Schedule, ScheduledJob, Scheduler};
 pub(crate) use scratch::start_trial;
-#[doc(hidden)]
 pub use scratch::{ScratchOptions, StartedScratch};
 pub use scratch::{ScratchServer, TriedTarget};
 pub use secrets::{SecretData, SecretName, Secrets, UNSEAL_KEY};
 pub use servers::{Instance, Servers};
 pub(crate) use settings::KEPT_SETTINGS;
-#[doc(hidden)]
-pub use settings::{NewSeal, SealStage, TransitAccess};
-#[doc(hidden)]
+pub use settings::{NewSeal, SealStage, ServerChange, ServerSettings, TransitAccess};
 pub use stores::{FoundStore, SourceDirectory, Stores};
-#[doc(hidden)]
 pub use volumes::StagedData;
 pub use volumes::{Volume, Volumes};
 
 use crate::journal::Armed;
 use crate::model::{ClusterAddress, Finding, Target};
-
-/// The crate's own forms of the items in `released`.
-pub(crate) mod internal {
-    pub(crate) use crate::platform::released::PlatformSettings;
-    pub(crate) use crate::platform::settings::{ServerChange, ServerSettings};
-}
 
 /// The traits of a platform, for code that calls a certain kind of platform.
 ///
@@ -140,22 +122,18 @@ pub trait Platform:
         Ok(None)
     }
     /// Returns what a survey and a repair need; `None` if the platform does not have it.
-    #[doc(hidden)]
     fn repairs(&self) -> Option<&dyn Repairs> {
         None
     }
     /// Returns what runs backups on a schedule; `None` if the platform does not have it.
-    #[doc(hidden)]
     fn scheduler(&self) -> Option<&dyn Scheduler> {
         None
     }
     /// Returns what finds other stores on a volume; `None` if the platform does not have it.
-    #[doc(hidden)]
     fn stores(&self) -> Option<&dyn Stores> {
         None
     }
     /// Returns an option of an external storage's stanza, if it is set.
-    #[doc(hidden)]
     async fn read_storage_option(&self, _name: &str) -> Result<Option<String>> {
         Ok(None)
     }

@@ -9,7 +9,6 @@ use super::{ClientAddress, Result};
 use crate::journal::Armed;
 
 /// The result of [`Network::close_services`].
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct ClosedServices {
     /// The Services that this call has closed.
@@ -26,42 +25,34 @@ pub trait Network: Send + Sync {
         false
     }
     /// Lists the addresses of clients, with the servers behind each. It asks no server.
-    #[doc(hidden)]
     async fn list_addresses(&self) -> Result<Vec<ClientAddress>> {
         Ok(Vec::new())
     }
     /// Asks through a Service from inside its network. Fails unless an unsealed server answers.
-    #[doc(hidden)]
     async fn ask_through(&self, _service: &str, _port: i32, _from: &str) -> Result<()> {
         Err(super::refused!("this platform has no Services"))
     }
     /// Names what depends on a Service: routes, workloads with its address, and clients outside.
-    #[doc(hidden)]
     async fn list_users_of(&self, _service: &str) -> Result<Vec<String>> {
         Ok(Vec::new())
     }
     /// Lists the members that have to restart before the leader's Service can find the leader.
-    #[doc(hidden)]
     async fn list_unregistered(&self) -> Result<Vec<String>> {
         Ok(Vec::new())
     }
     /// Lets the Services that were taken from a source lead to the members again. Returns their names.
-    #[doc(hidden)]
     async fn retake_services(&self, _: &Armed) -> Result<Vec<String>> {
         Ok(Vec::new())
     }
     /// Lets the members' Services refuse connections, but for those that followers need.
-    #[doc(hidden)]
     async fn close_services(&self, _has_followers: bool, _: &Armed) -> Result<ClosedServices> {
         Ok(ClosedServices::default())
     }
     /// Lists the Services that [`Self::close_services`] has closed, in any process.
-    #[doc(hidden)]
     async fn closed_services(&self) -> Result<Vec<String>> {
         Ok(Vec::new())
     }
     /// Lets closed Services lead to the members again.
-    #[doc(hidden)]
     async fn open_services(&self, _names: &[String], _: &Armed) -> Result<()> {
         Ok(())
     }

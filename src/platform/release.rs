@@ -220,7 +220,6 @@ pub struct ClientService {
 }
 
 /// What only a release in a cluster has: records and objects beside those of its servers.
-#[doc(hidden)]
 #[async_trait]
 pub trait ClusterRelease: Send + Sync {
     /// Makes the platform's checks for a run that leaves the unseal key where it is.
@@ -232,24 +231,20 @@ pub trait ClusterRelease: Send + Sync {
     /// Returns a manual step if that fails.
     async fn tidy_up(&self, previous: &PreviousRelease, armed: &Armed) -> Option<String>;
     /// True if that release has the seal stanzas of today's.
-    #[doc(hidden)]
     async fn has_same_seal(&self, _: &PreviousRelease) -> Result<bool> {
         Ok(false)
     }
     /// Returns the `path` of the storage stanza, if it has one.
-    #[doc(hidden)]
     async fn read_storage_path(&self) -> Result<Option<String>> {
         Err(super::refused!(
             "this platform cannot read the storage stanza"
         ))
     }
     /// Returns the name of the StatefulSet, the servers' configuration, and helm's values or null.
-    #[doc(hidden)]
     async fn read_installed(&self) -> Result<Option<(String, String, serde_json::Value)>> {
         Ok(None)
     }
     /// Returns the image of the servers.
-    #[doc(hidden)]
     fn get_image(&self) -> Option<&str> {
         None
     }
@@ -342,22 +337,18 @@ pub trait ReleaseControl: Send + Sync {
     }
 
     /// Returns the release as one in a cluster; `None` on other platforms.
-    #[doc(hidden)]
     fn in_cluster(&self) -> Option<&dyn ClusterRelease> {
         None
     }
     /// Returns what keeps revisions and addresses for a rollback; `None` if nothing removes them.
-    #[doc(hidden)]
     fn rollback_keeper(&self) -> Option<&dyn super::RollbackKeeper> {
         None
     }
     /// Returns what changes the version and the seal; `None` if the platform cannot.
-    #[doc(hidden)]
     fn settings(&self) -> Option<&dyn ServerSettings> {
         None
     }
     /// Returns what configures and reads standbys; `None` if the platform cannot.
-    #[doc(hidden)]
     fn standbys(&self) -> Option<&dyn Standbys> {
         None
     }

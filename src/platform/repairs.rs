@@ -11,7 +11,6 @@ use crate::journal::Armed;
 use crate::model::Meter;
 
 /// The store and the log of a member, as files on this machine. Either may be missing.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct RaftFiles {
     pub(crate) store: PathBuf,
@@ -59,7 +58,6 @@ impl Drop for RaftFiles {
 }
 
 /// The way from a release that has its old storage again to the one on Raft.
-#[doc(hidden)]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ReturnToRaft {
@@ -74,7 +72,6 @@ pub struct ReturnToRaft {
 }
 
 /// The parts of a platform that a survey and a repair need.
-#[doc(hidden)]
 #[async_trait]
 pub trait Repairs: Send + Sync {
     /// Returns a member's own files, if this machine has them.

@@ -9,7 +9,6 @@ use crate::journal::Armed;
 /// Keeps the revisions that a rollback needs, and the addresses that clients need afterwards.
 ///
 /// Each `revision` is that of the release before the run.
-#[doc(hidden)]
 #[async_trait]
 pub trait RollbackKeeper: Send + Sync {
     /// True if another tool has the revisions, and removes old ones.

@@ -26,7 +26,6 @@ const POLICY: &str = r#"path "sys/storage/raft/snapshot" { capabilities = ["read
 const GRACE: SignedDuration = SignedDuration::from_hours(2);
 
 /// The time and the place of snapshots.
-#[doc(hidden)]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Schedule {
@@ -56,7 +55,6 @@ impl Schedule {
 }
 
 /// A job of a schedule, as the platform has it. Any version of `baoctl` may have written it.
-#[doc(hidden)]
 #[derive(Debug, Clone, Default)]
 pub struct ScheduledJob {
     pub(crate) name: String,
@@ -69,7 +67,6 @@ pub struct ScheduledJob {
 }
 
 /// A platform that runs jobs on a schedule. Each change states what should be, and can be repeated.
-#[doc(hidden)]
 #[async_trait]
 pub trait Scheduler: Send + Sync {
     /// Tries a schedule without a change, and lists what it would change.

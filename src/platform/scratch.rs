@@ -7,7 +7,7 @@ use std::time::Instant;
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
-use super::internal::ServerChange;
+use super::ServerChange;
 use super::volumes::NO_WRITTEN_STORE;
 use super::{Error, Platform, RaftSwitch, Result, refused};
 use crate::bao::{Keys, Node};
@@ -17,7 +17,6 @@ use crate::storage::barrier::offline::EntryEdits;
 use crate::storage::{StoreVoter, write_store};
 
 /// The result of a trial of the members as the switch will make them.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TriedTarget {
     /// What ran.
@@ -30,7 +29,6 @@ pub struct TriedTarget {
 
 /// The scratch server to start. The default is an empty one.
 #[derive(Clone, Copy, Default)]
-#[doc(hidden)]
 pub struct ScratchOptions<'a> {
     /// The snapshot of which its store is written.
     pub(crate) snapshot: Option<&'a Path>,
@@ -87,10 +85,9 @@ pub(crate) async fn start_trial(
     let version = options.version;
     let (node, seconds) = match (options.snapshot, options.change.zip(platform.settings())) {
         (None, _) => (platform.start_scratch(version, armed).await?, 0.0),
-        (Some(file), Some((change, it))) => (
-            it.start_scratch_with(file, &change.into(), armed).await?,
-            0.0,
-        ),
+        (Some(file), Some((change, it))) => {
+            (it.start_scratch_with(file, change, armed).await?, 0.0)
+        }
         (Some(file), None) if options.needs_seal => {
             let started = platform.start_scratch_with_seal(file, version, options.is_remote, armed);
             started.await?
@@ -101,7 +98,6 @@ pub(crate) async fn start_trial(
 }
 
 /// A scratch server that answers.
-#[doc(hidden)]
 pub struct StartedScratch {
     pub(crate) node: Arc<dyn Node>,
     /// The time that it took to write its store and to put that in place.
@@ -148,7 +144,6 @@ pub trait ScratchServer: Send + Sync {
     /// discarded first. `version` is that of [`super::RaftSwitch::version`].
     async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>>;
     /// Starts the scratch server of any trial. `None` where only the released methods do that.
-    #[doc(hidden)]
     async fn start_trial(
         &self,
         _: ScratchOptions<'_>,
@@ -157,7 +152,6 @@ pub trait ScratchServer: Send + Sync {
         Ok(None)
     }
     /// Starts it on the store of a snapshot. Also returns the seconds that the store took.
-    #[doc(hidden)]
     async fn start_scratch_on(
         &self,
         snapshot: &Path,
@@ -168,7 +162,6 @@ pub trait ScratchServer: Send + Sync {
         options.start(self, armed).await
     }
     /// Starts it on such a store with the seal of the members.
-    #[doc(hidden)]
     async fn start_scratch_with_seal(
         &self,
         snapshot: &Path,
@@ -181,7 +174,6 @@ pub trait ScratchServer: Send + Sync {
         options.start(self, armed).await
     }
     /// Returns the last lines of the log of that server.
-    #[doc(hidden)]
     async fn scratch_log(&self, _lines: usize) -> Result<Vec<String>> {
         Err(Error::Refused(NO_WRITTEN_STORE.to_owned()))
     }
@@ -192,7 +184,6 @@ pub trait ScratchServer: Send + Sync {
     ///
     /// `None` where the platform has no such trial apart from its scratch server. With
     /// `runs_migrate` the outage has `bao operator migrate`.
-    #[doc(hidden)]
     async fn try_target(
         &self,
         _: &RaftSwitch,
@@ -206,13 +197,11 @@ pub trait ScratchServer: Send + Sync {
     /// Returns the edits of a snapshot that keep the servers of a rehearsal from other systems.
     ///
     /// There are none where the servers are real.
-    #[doc(hidden)]
     async fn protect_copy(&self, _snapshot: &Path, _: &Keys) -> Result<EntryEdits> {
         Ok(EntryEdits::new())
     }
     /// Returns the seconds that the volumes of a prepared follower took to attach, if that is
     /// known.
-    #[doc(hidden)]
     async fn measure_attach(&self, _member: &str) -> Result<Option<f64>> {
         Ok(None)
     }

@@ -21,7 +21,7 @@ pub(crate) const KEPT_SETTINGS: &str = "settings-before";
 
 /// The difference to the settings from before the run. The default returns to those.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct ServerChange {
+pub struct ServerChange {
     pub version: Option<String>,
     /// The image of that version, unless it is the present one with another tag.
     pub image: Option<String>,
@@ -29,7 +29,6 @@ pub(crate) struct ServerChange {
 }
 
 /// The seal that the servers get.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewSeal {
     /// Its type; `shamir` for unseal shares.
@@ -43,7 +42,6 @@ pub struct NewSeal {
 }
 
 /// The place of a release in the migration of its seal.
-#[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SealStage {
     /// Servers start to migrate to the new seal. No probe and no hook gets in their way.
@@ -71,7 +69,6 @@ impl ServerChange {
 }
 
 /// How a `transit` seal reaches its server. Files are those of the member.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransitAccess {
     pub address: String,
@@ -83,7 +80,7 @@ pub struct TransitAccess {
 
 /// Changes what the members start with. `before` names the settings from before the run.
 #[async_trait]
-pub(crate) trait ServerSettings: Send + Sync {
+pub trait ServerSettings: Send + Sync {
     /// Returns the name of the settings as they are now.
     async fn name_settings(&self) -> Result<String>;
     /// Makes the checks of the platform. `writes_key` is true if the unseal Secret may change.

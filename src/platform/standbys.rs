@@ -20,7 +20,6 @@ pub(crate) const DROPPED: &str =
 pub(crate) const ONE_FILE: &str = "start each server with one `-config=FILE`, or with OpenBao 2.7";
 
 /// The changes for consistent reads. They are decided once, so the release and Git get the same.
-#[doc(hidden)]
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ConsistentReads {
@@ -66,7 +65,6 @@ impl ConsistentReads {
 }
 
 /// The reads and the stores of a platform's standbys.
-#[doc(hidden)]
 #[async_trait]
 pub trait Standbys: Send + Sync {
     /// Returns the changes that the run adds to each switch.

@@ -19,7 +19,6 @@ pub(super) const NO_WRITTEN_STORE: &str = "this platform takes no written Raft s
 const NO_STAGED_DATA: &str = "this platform cannot replace a data directory";
 
 /// A data directory that is prepared on the source's volume, beside the one that it replaces.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct StagedData {
     pub(crate) member: String,
@@ -89,7 +88,6 @@ pub trait Volumes: Send + Sync {
     /// Archives at least the files of the manifest, and returns that manifest.
     ///
     /// `base` is an earlier archive, which may be `to`.
-    #[doc(hidden)]
     async fn copy_data(
         &self,
         member: &str,
@@ -138,7 +136,6 @@ pub trait Volumes: Send + Sync {
         meter: &dyn Meter,
     ) -> Result<Option<SavedStore>>;
     /// Saves the Raft store in a directory of [`Volume::raft_aside`] in the same way.
-    #[doc(hidden)]
     async fn save_moved_store(
         &self,
         _member: &str,
@@ -149,7 +146,6 @@ pub trait Volumes: Send + Sync {
         bail!("this platform reads no moved Raft store")
     }
     /// Lists the values in the Raft store of a stopped server. It may use the file `scratch`.
-    #[doc(hidden)]
     async fn list_raft_store(
         &self,
         member: &str,
@@ -181,7 +177,6 @@ pub trait Volumes: Send + Sync {
         armed: &Armed,
     ) -> Result<()>;
     /// Returns the id and the address that the member has on Raft, after the switch.
-    #[doc(hidden)]
     async fn identify_voter(&self, _member: &str) -> Result<StoreVoter> {
         Err(Error::Refused(NO_WRITTEN_STORE.to_owned()))
     }
@@ -189,7 +184,6 @@ pub trait Volumes: Send + Sync {
     ///
     /// Other Raft files move aside under `label` first: the server would replay their log over the
     /// store. The member must not run on Raft. A server on the old storage may be stopped.
-    #[doc(hidden)]
     async fn place_raft_store(
         &self,
         _member: &str,
@@ -201,14 +195,12 @@ pub trait Volumes: Send + Sync {
         Err(Error::Refused(NO_WRITTEN_STORE.to_owned()))
     }
     /// Creates or updates a staged data directory, and hashes it. The server may run on Raft.
-    #[doc(hidden)]
     async fn stage_data(&self, _: &StagedData, _: &dyn Meter, _: &Armed) -> Result<DigestList> {
         Err(Error::Refused(NO_STAGED_DATA.to_owned()))
     }
     /// Moves the old data into the new directory `aside`, and the staged data into its place.
     ///
     /// The migration lock stays. After an interruption the data must be staged again.
-    #[doc(hidden)]
     async fn place_data(&self, _: &StagedData, _aside: &str, _: &Armed) -> Result<()> {
         Err(Error::Refused(NO_STAGED_DATA.to_owned()))
     }

@@ -21,10 +21,7 @@ impl Runbook {
         let mut lines = Vec::new();
         for ((step, index), it) in state.actions() {
             let was = &it.kind;
-            let now = match self
-                .step(step)
-                .and_then(|its| its.list_actions().into_iter().nth(*index))
-            {
+            let now = match self.step(step).and_then(|its| its.actions.get(*index)) {
                 _ if was == VERIFY_KEYS
                     || was == END_TOKEN
                     || was == FOLLOW_SCHEDULE

@@ -17,7 +17,7 @@ macro_rules! embed {
 }
 
 /// The built-in runbooks, as name and YAML.
-pub const EMBEDDED: [(&str, &str); 14] = embed![
+pub const EMBEDDED: [(&str, &str); 18] = embed![
     "migrate-raft",
     "migrate-raft-fast",
     "operator-migrate",
@@ -32,17 +32,11 @@ pub const EMBEDDED: [(&str, &str); 14] = embed![
     "migrate-seal",
     "rotate-keys",
     "upgrade",
+    "repair",
+    "restore-host",
+    "restore-over",
+    "schedule-backups",
 ];
-
-/// Lists all built-in runbooks. [`EMBEDDED`] is released, and cannot grow.
-pub(crate) fn list_embedded() -> impl Iterator<Item = (&'static str, &'static str)> {
-    EMBEDDED.into_iter().chain(embed![
-        "repair",
-        "restore-host",
-        "restore-over",
-        "schedule-backups",
-    ])
-}
 
 /// A runbook with its text and its file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,8 +67,8 @@ impl Loaded {
 
     /// Loads a built-in runbook.
     pub fn named(name: &str) -> Result<Self> {
-        let Some((_, text)) = list_embedded().find(|(known, _)| *known == name) else {
-            let known: Vec<&str> = list_embedded().map(|(known, _)| known).collect();
+        let Some((_, text)) = EMBEDDED.into_iter().find(|(known, _)| *known == name) else {
+            let known: Vec<&str> = EMBEDDED.into_iter().map(|(known, _)| known).collect();
             return Err(Error::Unknown {
                 name: name.to_owned(),
                 hint: suggest(name, &known),

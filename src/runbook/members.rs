@@ -4,7 +4,7 @@ use serde_saphyr::{Location, Spanned};
 
 use super::error::Findings;
 use super::validate::LocatedAction;
-use crate::action::internal::ActionSpec;
+use crate::action::ActionSpec;
 use crate::action::{Key, Members};
 use crate::context::DATA_ACTIONS;
 

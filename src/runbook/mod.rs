@@ -15,7 +15,6 @@ mod type_errors;
 mod validate;
 
 pub use changed::diff;
-pub(crate) use embedded::list_embedded;
 pub use embedded::{EMBEDDED, Loaded};
 pub use error::{Error, Finding, Result, Severity};
 pub use manual::ManualStep;

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::manual::ManualStep;
-use crate::action::{ActionSpec, internal};
+use crate::action::ActionSpec;
 
 /// The version of the runbook format that this tool reads.
 pub const VERSION: u32 = 1;
@@ -60,12 +60,5 @@ impl Runbook {
     /// The step with this id.
     pub fn step(&self, id: &str) -> Option<&Step> {
         self.steps.iter().find(|it| it.id == id)
-    }
-}
-
-impl Step {
-    /// Returns the actions in the form that the crate works with.
-    pub(crate) fn list_actions(&self) -> Vec<internal::ActionSpec> {
-        self.actions.iter().cloned().map(Into::into).collect()
     }
 }

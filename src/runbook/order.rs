@@ -8,8 +8,8 @@ use serde_saphyr::Location;
 
 use super::error::Findings;
 use super::validate::LocatedAction;
+use crate::action::ActionSpec;
 use crate::action::Rule::{self, Deadline, FollowUp, Prerequisite, SafeData};
-use crate::action::internal::ActionSpec;
 use crate::action::{Key, Property, RollTo};
 use crate::context::DATA_ACTIONS;
 use crate::model::StorageKind;
@@ -134,14 +134,16 @@ mod tests {
     use std::fmt::Write;
 
     use super::*;
-    use crate::runbook::{Loaded, list_embedded};
+    use crate::runbook::{EMBEDDED, Loaded};
 
     /// Each action that the built-in runbooks use, by its name; they use all that have rules but one.
     fn actions() -> BTreeMap<&'static str, ActionSpec> {
         let storage = StorageKind::File;
-        let books = list_embedded().map(|(name, _)| Loaded::named(name).unwrap().runbook);
+        let books = EMBEDDED
+            .into_iter()
+            .map(|(name, _)| Loaded::named(name).unwrap().runbook);
         let steps = books.flat_map(|book| book.steps);
-        let actions = steps.flat_map(|step| step.list_actions());
+        let actions = steps.flat_map(|step| step.actions);
         let actions = actions.chain([ActionSpec::AwaitStorage { storage }]);
         actions.map(|it| (it.rule_name(), it)).collect()
     }

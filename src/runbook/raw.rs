@@ -10,7 +10,7 @@ use serde_saphyr::Spanned;
 
 use super::manual::ManualStep;
 use super::model::{Runbook, Step};
-use crate::action::internal::ActionSpec;
+use crate::action::ActionSpec;
 
 /// The version, which is read first: a later format may have any other fields.
 #[derive(Deserialize)]
@@ -70,7 +70,7 @@ impl From<RawRunbook> for Runbook {
                 title: raw.title.value,
                 rollback: raw.rollback.value,
                 manual: raw.manual,
-                actions: actions.into_iter().map(Into::into).collect(),
+                actions,
             }
         };
         Self {
@@ -88,9 +88,7 @@ pub(super) struct RawAction(pub ActionSpec);
 
 impl<'de> Deserialize<'de> for RawAction {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let action = deserializer.deserialize_any(ActionVisitor)?;
-        // A `part` that names an action is that action.
-        Ok(Self(crate::action::ActionSpec::from(action).into()))
+        deserializer.deserialize_any(ActionVisitor).map(Self)
     }
 }
 

@@ -10,8 +10,8 @@ use super::members::check_members;
 use super::order::{check_counts, check_order};
 use super::parameters::check_parameters;
 use super::raw::RawRunbook;
+use crate::action::ActionSpec;
 use crate::action::Property;
-use crate::action::internal::ActionSpec;
 use crate::journal::CLEANUP;
 
 /// The most actions of a runbook, and the most steps.

@@ -6,10 +6,10 @@ use std::time::Duration;
 use super::next_command::continue_command;
 use super::{Chain, ChainRun, OpenTarget, RunOptions, RunSession};
 use crate::check;
-use crate::context::internal::{Context, Result};
 use crate::context::{
     Achievement, Cure, Keys, Problem, Request, RunArguments, Survey, diagnose, fact, is_set_back,
 };
+use crate::context::{Context, Result};
 use crate::event::Fanout;
 use crate::model::{Failure, StorageKind};
 

@@ -174,7 +174,7 @@ async fn check_not_migrated(
     if let Some(snapshot) = snapshot {
         let cluster_id = snapshot.cluster_id.as_deref().unwrap_or_default();
         // A member that does not answer may have data.
-        let data = check::internal::find_existing_data(target.platform.as_ref(), cluster_id).await;
+        let data = check::find_existing_data(target.platform.as_ref(), cluster_id).await;
         let data = data.unwrap_or_else(|error| vec![error.to_string()]);
         if data.is_empty() {
             return Ok(());

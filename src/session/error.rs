@@ -140,7 +140,7 @@ mod tests {
     #[test]
     fn missing_right_has_its_own_exit_code() {
         let exit = |status| {
-            let error = context::internal::Error::Platform(platform::Error::Cluster {
+            let error = context::Error::Platform(platform::Error::Cluster {
                 doing: "running a script in pod openbao-0 (pods/exec)".to_owned(),
                 why: "no".to_owned(),
                 status,

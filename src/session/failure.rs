@@ -11,7 +11,7 @@ use super::serving::{blocks_new_run, describe_changes};
 use super::{Inputs, RunCommand, RunSession, join_flags};
 use crate::action::Property;
 use crate::context::{self, Remedy};
-use crate::engine::internal::{Engine, Error};
+use crate::engine::{Engine, Error};
 use crate::event::Confirmation;
 use crate::journal::{self, Phase, State};
 use crate::model::{Failure, Finding, Impact, Mode, quote};
@@ -43,7 +43,7 @@ pub(super) fn describe_failure(
 }
 
 /// Returns the error of the action that failed, if one did.
-fn action_error(error: &Error) -> Option<&context::internal::Error> {
+fn action_error(error: &Error) -> Option<&context::Error> {
     match error {
         Error::Action { source, .. } => Some(source),
         _ => None,
@@ -52,7 +52,7 @@ fn action_error(error: &Error) -> Option<&context::internal::Error> {
 
 fn failed_checks(error: &Error) -> &[Finding] {
     match action_error(error) {
-        Some(context::internal::Error::Preflight { failed, .. }) => failed,
+        Some(context::Error::Preflight { failed, .. }) => failed,
         _ => &[],
     }
 }

@@ -17,8 +17,8 @@ use super::signals::count_signals;
 use super::{ChainRun, CommandError, Exit, OrExit, Result, RunCommand, RunIo, RunSession};
 use crate::attach::{self, FlagAnswers, Host};
 use crate::context::{Marker, Remedy, RestartFindings, TestedAddresses};
-use crate::engine::internal::{Engine, Error};
 use crate::engine::{self, RunOutcome, SharedJournal, lock_journal};
+use crate::engine::{Engine, Error};
 use crate::event::{AutoApprove, Banner, Event, Level, Observer, Operator};
 use crate::journal::State;
 use crate::model::{Failure, Mode};
@@ -164,7 +164,7 @@ impl RunSession {
         if let Some(trial) =
             trial.filter(|it| will_estimate && !state.is_some_and(|state| it.is_done(state)))
         {
-            let end = engine.plan.actions().find(|it| it.get().serves_clients());
+            let end = engine.plan.actions().find(|it| it.inner.serves_clients());
             let end = end.map_or_else(String::new, |it| format!(". It ends in step {}", it.step));
             let step = &trial.step;
             notes.insert(
@@ -173,7 +173,7 @@ impl RunSession {
             );
         }
         let seconds = estimate.map(|estimate| estimate.seconds);
-        let plan = engine::internal::describe_plan(engine.plan, &engine.ctx, state, seconds, notes);
+        let plan = engine::describe_plan(engine.plan, &engine.ctx, state, seconds, notes);
         engine.observer.observe(&Event::Plan(plan));
     }
 

@@ -25,7 +25,7 @@ pub fn check_range(runbook: &Loaded, range: &StepRange, state: Option<&State>) -
         return check_round(&plan, range);
     };
     let next = match (&error, &runbook.file) {
-        (engine::internal::Error::OutOfOrder { missing, .. }, _) => {
+        (engine::Error::OutOfOrder { missing, .. }, _) => {
             format!("the same command with --from {missing}, or without --from")
         }
         (_, Some(file)) => format!("baoctl runbook validate {}", quote(&file.to_string_lossy())),
@@ -40,7 +40,7 @@ fn check_round(plan: &ExecutionPlan, range: &StepRange) -> Result<()> {
         .actions()
         .skip_while(|it| Some(it.kind) != range.find_end_of_round());
     if let Some(last) = rest.next()
-        && let Some(next) = rest.find(|it| it.impact > Impact::Read && !it.get().is_foreign())
+        && let Some(next) = rest.find(|it| it.impact > Impact::Read && !it.inner.is_foreign())
         && next.step == last.step
     {
         let why = format!(
@@ -62,7 +62,7 @@ pub(super) fn check_max_outage(
     options: &RunOptions,
     target: &OpenTarget,
 ) -> Result<()> {
-    let exceeds = |limit| engine::internal::check_max_outage(plan, state, &options.range, limit);
+    let exceeds = |limit| engine::check_max_outage(plan, state, &options.range, limit);
     let next = ["resume --max-outage TIME    # with a longer time", "status"];
     match options.max_outage.and_then(exceeds) {
         Some(error) => Err(target.error(Exit::Preflight, error, &next)),
@@ -226,7 +226,7 @@ pub(crate) fn check_command(
     let rolling_back = state.is_rolling_back();
     match (command, state.ended_at()) {
         (RunCommand::RollBack(_), _) if state.is_cleaning_up() => {
-            refuse(&engine::internal::Error::CleanedUp.to_string(), "report")
+            refuse(&engine::Error::CleanedUp.to_string(), "report")
         }
         (RunCommand::CleanUp { .. }, _) if state.is_cleaning_up() => Ok(()),
         (RunCommand::CleanUp { .. }, None) => refuse(
@@ -259,10 +259,9 @@ pub(crate) fn check_command(
             "the run has ended, and a cleanup has started: finish that",
             "cleanup",
         ),
-        (RunCommand::Resume, None) if rolling_back => refuse(
-            &engine::internal::Error::RollingBack.to_string(),
-            "rollback",
-        ),
+        (RunCommand::Resume, None) if rolling_back => {
+            refuse(&engine::Error::RollingBack.to_string(), "rollback")
+        }
         (RunCommand::Resume | RunCommand::RollBack(_), Some(_)) if rolling_back => {
             let runbook = state.runbook().map(load_recorded).transpose()?;
             let again = runbook.zip(state.header());

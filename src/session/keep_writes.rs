@@ -3,13 +3,12 @@
 use super::RunSession;
 use crate::attach::is_run_process;
 use crate::context::Request;
-use crate::engine::internal::{Engine, Error, Result};
+use crate::engine::{Engine, Error, Result};
 use crate::engine::{RollbackOptions, RunOutcome};
 use crate::event::Level;
 
 impl RunSession {
     /// Lets the rollback of this session keep the writes, as `--keep-writes` does.
-    #[doc(hidden)]
     pub fn keep_writes(&mut self) {
         self.chain.keep.get_or_insert_default();
     }

@@ -19,7 +19,6 @@ mod last_keys;
 mod members;
 mod next_command;
 mod rehearsal;
-mod released;
 mod run;
 mod runbook;
 mod schedule;
@@ -29,6 +28,7 @@ mod start;
 mod target;
 mod token;
 
+pub use crate::operation::RunKind;
 pub(crate) use chain::{Chain, ChainRun, Choice, Purpose, RefusedCommand, RollbackObstacle};
 pub(crate) use cleanup::CleanupOptions;
 pub use error::{CommandError, Exit, OrExit, Result};
@@ -45,7 +45,6 @@ pub(crate) use members::{
 pub(crate) use next_command::keep_target_inputs;
 pub use next_command::keys_flag;
 pub use rehearsal::{KEEP, show_action};
-pub use released::RunKind;
 pub use run::{RunCommand, RunIo, RunOptions, RunSession};
 pub use runbook::{load as load_runbook, load_recorded, recorded_voters};
 pub use serving::{blocks_new_run, describe_changes};

@@ -10,11 +10,11 @@ use uuid::Uuid;
 use super::cluster_lock::ClusterLock;
 use super::hints::WholeCommands;
 use super::{Chain, CleanupOptions, OPERATION, OpenTarget};
-use crate::context::internal::Context;
+use crate::context::Context;
 use crate::context::{
     ClusterAddress, Keys, Marker, RepositorySource, RunArguments, SnapshotSource,
 };
-use crate::engine::internal::Engine;
+use crate::engine::Engine;
 use crate::engine::{
     self, ExecutionPlan, Interrupt, JournalReplicator, RollbackOptions, RunOutcome, SharedJournal,
     StepRange, lock_journal,
@@ -42,7 +42,6 @@ pub struct RunOptions {
     /// The flag that gives such keys again, for example `--ask-keys`.
     pub keys_flag: Option<&'static str>,
     /// The token of the operator's shell, for keys that have none.
-    #[doc(hidden)]
     pub cli_token: Option<crate::bao::CliToken>,
     /// Snapshot to restore instead of a server's data.
     pub snapshot: Option<SnapshotSource>,
@@ -59,7 +58,6 @@ pub struct RunOptions {
     /// Git repository that gets the change of the release.
     pub repository: Option<RepositorySource>,
     /// The arguments of a command that changes a cluster on Raft.
-    #[doc(hidden)]
     pub request: Option<crate::context::Request>,
     /// Continue without the `sops` file that the run was started with.
     pub no_sops_file: bool,
@@ -258,7 +256,7 @@ impl RunSession {
     }
 
     /// Creates the plan of the command.
-    pub(super) fn create_plan(&self) -> ExecutionPlan {
+    pub fn create_plan(&self) -> ExecutionPlan {
         let plan = match self.command {
             RunCommand::CleanUp { .. } => self.plan_cleanup(),
             RunCommand::Land(watch) => {
@@ -274,11 +272,7 @@ impl RunSession {
     }
 
     /// Creates the engine of this process.
-    pub(super) fn create_engine<'plan>(
-        &self,
-        plan: &'plan ExecutionPlan,
-        io: &RunIo,
-    ) -> Engine<'plan> {
+    pub fn create_engine<'plan>(&self, plan: &'plan ExecutionPlan, io: &RunIo) -> Engine<'plan> {
         let ctx = self.create_context(io.observer.clone());
         Engine {
             plan,
@@ -299,10 +293,7 @@ impl RunSession {
     }
 
     /// Carries out the command.
-    pub(super) async fn carry_out(
-        &self,
-        engine: &mut Engine<'_>,
-    ) -> engine::internal::Result<RunOutcome> {
+    pub async fn carry_out(&self, engine: &mut Engine<'_>) -> engine::Result<RunOutcome> {
         match &self.command {
             RunCommand::Resume => engine.run().await,
             RunCommand::RollBack(options) => Box::pin(self.roll_back(engine, options)).await,

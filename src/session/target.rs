@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::{ChainRun, CommandError, Exit, RunOptions, keys_flag, last_keys};
-use crate::context::internal::Context;
+use crate::context::Context;
 use crate::event::Fanout;
 use crate::files::EARLIER_RUNS;
 use crate::journal::{self, State};

@@ -127,13 +127,11 @@ pub enum DataFileProblem {
     )]
     Vanished,
     /// The file is too large for an entry.
-    #[doc(hidden)]
     #[error(
         "it has {0} bytes, and the limit for an entry is 256 MiB. If no server wrote it, move it out of the data directory"
     )]
     TooLarge(u64),
     /// It is no copy of one data directory, in a format that is read.
-    #[doc(hidden)]
     #[error("{0}")]
     NoCopy(String),
 }

@@ -18,7 +18,6 @@
 pub mod barrier;
 mod bolt;
 pub mod bounded;
-#[doc(hidden)]
 pub mod changes;
 pub mod convert;
 pub mod data_dir;
@@ -44,7 +43,6 @@ pub use convert::{
     AUDIT_TABLES, Conversion, ConvertOptions, EntryFilter, PLUGIN_CATALOG, convert_data,
     rewrite_snapshot,
 };
-#[doc(hidden)]
 pub use data_dir::DataCopy;
 pub use data_dir::{
     DataSource, DataSummary, ReadOptions, SkipReason, Skipped, SourceState, create_manifest,
@@ -61,7 +59,6 @@ pub use snapshot::{
     Diff, Inspection, SnapshotDigests, SnapshotReader, Verified, diff_entries, inspect,
     read_raft_tls, verify,
 };
-#[doc(hidden)]
 pub use store_writer::{StoreVoter, write_store};
 pub(crate) use store_writer::{write_edited_store, write_recovered_store};
 

@@ -228,7 +228,6 @@ pub(crate) fn save_running_store(store: &Path, out: &Path) -> Result<Option<Save
 }
 
 /// Lists the digests of a store's values.
-#[doc(hidden)]
 pub fn list_store(store: &Path) -> Result<DigestList> {
     read_store(store, DigestList::collect)
 }

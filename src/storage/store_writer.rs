@@ -32,7 +32,6 @@ const FREE_LIST_PAGE: u64 = 2;
 const INDEX: u64 = 100;
 
 /// A voter of a written store. With another id than its own, a server never leads.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreVoter {
     /// Its `node_id`.
@@ -42,7 +41,6 @@ pub struct StoreVoter {
 }
 
 /// Writes the entries of a snapshot as a store, which appears whole or not at all.
-#[doc(hidden)]
 pub fn write_store(snapshot: &Path, voter: &StoreVoter, out: &Path) -> Result<()> {
     let voters = std::slice::from_ref(voter);
     write_edited_store(snapshot, &EntryEdits::new(), voters, out)

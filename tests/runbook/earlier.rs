@@ -80,7 +80,10 @@ fn steps_have_the_names_of_the_source_runbook_too() {
                 from: Some("snapshot".to_owned()),
                 until: Some(step.to_owned()),
             };
-            assert_eq!(range.resolve(&plan, &State::default()).unwrap(), 0..=index);
+            assert_eq!(
+                range.find_steps(&plan, &State::default()).unwrap(),
+                0..=index
+            );
         }
     }
 }

@@ -6,23 +6,7 @@ use baoctl::runbook::{EMBEDDED, Error, Loaded, Step, diff, schema};
 
 #[test]
 fn built_in_runbooks_match_their_snapshots() {
-    let repair = ("repair", include_str!("../../runbooks/repair.yaml"));
-    let restore = (
-        "restore-host",
-        include_str!("../../runbooks/restore-host.yaml"),
-    );
-    let over = (
-        "restore-over",
-        include_str!("../../runbooks/restore-over.yaml"),
-    );
-    let schedule = (
-        "schedule-backups",
-        include_str!("../../runbooks/schedule-backups.yaml"),
-    );
-    for (name, text) in EMBEDDED
-        .into_iter()
-        .chain([repair, restore, over, schedule])
-    {
+    for (name, text) in EMBEDDED {
         let loaded = Loaded::resolve(name).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(loaded.runbook.name, name);
         assert_eq!(loaded.text, text);

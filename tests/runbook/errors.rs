@@ -370,7 +370,10 @@ fn number_of_voters_is_changed_in_one_place() {
         let loaded = Loaded::named(name).unwrap();
         for voters in [1, 3, 5] {
             let Ok(other) = loaded.with_voters(voters) else {
-                assert_eq!((name, voters > 1), ("migrate-host", true));
+                assert!(
+                    ["migrate-host", "restore-host"].contains(&name) && voters > 1,
+                    "{name}"
+                );
                 continue;
             };
             assert_eq!(other.runbook.replicas, voters);

@@ -5,8 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The layers from the top to the bottom. Each imports only layers below it.
-const LAYERS: [&str; 22] = [
-    "released",
+const LAYERS: [&str; 21] = [
     "cli",
     "session",
     "attach",

@@ -14,10 +14,10 @@ use crate::files::file_error;
 /// Mounts that the consent names. The plan before it names all.
 const NAMED: usize = 8;
 
-/// See [`crate::action::internal::ActionSpec::PlanOverwrite`].
+/// See [`crate::action::ActionSpec::PlanOverwrite`].
 pub struct PlanOverwrite;
 
-/// See [`crate::action::internal::ActionSpec::GiveUpData`].
+/// See [`crate::action::ActionSpec::GiveUpData`].
 pub struct GiveUpData;
 
 fn evidence(plan: &OverwritePlan) -> Evidence {

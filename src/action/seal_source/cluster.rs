@@ -9,7 +9,7 @@ use crate::action::support::cluster::{
     active_member, await_active_member, call_each, outage_end_mark, start_majority,
 };
 use crate::action::support::sealed_copy::copy_before_seal;
-use crate::check::internal::find_source_reconcilers;
+use crate::check::find_source_reconcilers;
 
 pub(super) struct StopCluster;
 

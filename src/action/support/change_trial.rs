@@ -6,7 +6,7 @@ use super::trial::{
     TrialData, await_scratch_leader, check_cluster_id, convert_copy, remove_scratch,
 };
 use crate::action::prelude::*;
-use crate::platform::internal::ServerChange;
+use crate::platform::ServerChange;
 use crate::platform::{self, ScratchOptions, StartedScratch};
 use crate::storage::EntryFilter;
 

@@ -28,7 +28,6 @@ pub(super) mod peers;
 pub(crate) mod previous_release;
 pub(super) mod program;
 pub(super) mod release;
-pub(super) mod released;
 pub(super) mod restart;
 pub(super) mod return_point;
 pub(crate) mod rollback_trial;

@@ -10,7 +10,6 @@ use crate::bao::{lookup, read_variable};
 use crate::files;
 
 /// A token that is given apart from the shares.
-#[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct CliToken {
     token: SecretString,

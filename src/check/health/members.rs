@@ -10,7 +10,7 @@ use super::{HealthCheck, NextStep, STORE_ENTRIES};
 use crate::bao::{SealStatus, VoterState};
 use crate::check::Findings;
 use crate::check::reachable::NO_LEADER;
-use crate::context::internal::Result;
+use crate::context::Result;
 use crate::context::{
     Cure, Fault, Keys, MemberSurvey, Problem, ProcessState, RaftLog, Situation, Survey,
     UNSEALED_TWICE, diagnose,

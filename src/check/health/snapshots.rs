@@ -8,7 +8,7 @@ use crate::bao::{self, SealStatus, read_shares};
 use crate::check::keys::{OTHER_TOKEN, TOKEN};
 use crate::check::reads::ObservedReads;
 use crate::check::{Findings, KEYS_SNAPSHOT, RETIRED_KEY, SealedSums, SnapshotFile};
-use crate::context::internal::{Error, Result, blocking};
+use crate::context::{Error, Result, blocking};
 use crate::context::{FOLLOW_LIMIT, Keys, Remedy, Source};
 use crate::event::Fanout;
 use crate::files::file_error;

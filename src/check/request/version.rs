@@ -4,7 +4,7 @@ use super::{Cluster, check_namespaces};
 use crate::check::Findings;
 use crate::check::engines::check_upgraded_engines;
 use crate::check::seal::check_plugin_at;
-use crate::context::internal::Result;
+use crate::context::Result;
 use crate::model::parse_version;
 use crate::platform::config::SHAMIR;
 

@@ -10,8 +10,8 @@ use super::AUDIT_HINT;
 use crate::bao::{AuditDevice, SealStatus};
 use crate::check::Findings;
 use crate::context::Keys;
-use crate::context::internal::{Context, Result};
 use crate::context::sealed_source::SealedData;
+use crate::context::{Context, Result};
 use crate::model::counted;
 use crate::model::{StorageKind, parse_version};
 

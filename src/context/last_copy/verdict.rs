@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use uuid::Uuid;
 
 use super::{CopyContents, find_run_of};
-use crate::context::internal::Result;
+use crate::context::Result;
 use crate::storage::key::is_of_clients;
 
 /// How today's data is related to a copy.

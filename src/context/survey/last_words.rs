@@ -2,7 +2,7 @@
 
 use itertools::Itertools;
 
-use crate::context::internal::Context;
+use crate::context::Context;
 
 /// Lines of a log that cover a panic with its stack.
 const LOG_LINES: usize = 200;

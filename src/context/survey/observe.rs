@@ -15,7 +15,7 @@ use super::{
     Connection, ConnectionResult, LeaderView, MemberSurvey, ProcessState, Survey, is_same_address,
 };
 use crate::bao::{self, Health, Node, RaftServer, VoterState, lookup};
-use crate::context::internal::{Context, Result};
+use crate::context::{Context, Result};
 use crate::context::{KnownBackup, RaftLog, ask_quorum, diagnose, is_false_leader};
 use crate::model::strip_scheme;
 use crate::platform::Repairs;

@@ -2,8 +2,8 @@
 
 use super::observe::LOG_LINES;
 use crate::bao::SealStatus;
-use crate::context::internal::{Context, Result};
 use crate::context::own_lock;
+use crate::context::{Context, Result};
 use crate::model::StorageKind;
 
 /// The words of a server that finds the migration lock.

@@ -3,8 +3,8 @@
 use super::clients::{clients, names};
 use crate::gitops::find::values::Values;
 use crate::gitops::text::shell::matches;
+use crate::platform::ServerChange;
 use crate::platform::config::SHAMIR;
-use crate::platform::internal::ServerChange;
 
 /// Names each `init` with the flags of the other kind of seal, and a Secret that Git does not make.
 pub fn list_start_obstacles(found: &Values<'_>, wanted: &ServerChange) -> Vec<String> {

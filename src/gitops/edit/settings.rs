@@ -13,8 +13,8 @@ use crate::gitops::text::value::fields_of;
 use crate::gitops::text::yaml::{Change, Key, Node, Yaml, get, indent, is_plain, keys};
 use crate::gitops::{Error, Part, Result};
 use crate::platform;
+use crate::platform::ServerChange;
 use crate::platform::config::have_same_seals;
-use crate::platform::internal::ServerChange;
 use crate::platform::kubernetes::change::{IMAGE_TAG, find_config};
 use crate::platform::kubernetes::change_values;
 

@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use crate::gitops::program::git;
 use crate::gitops::{Change, Error, Release, Result, ensure};
-use crate::platform::internal::ServerChange;
+use crate::platform::ServerChange;
 
 /// The branch that gets a change.
 #[derive(Debug, Clone)]

@@ -14,7 +14,7 @@ use super::text_files::read_short_file;
 use super::unit::{Unit, find_property};
 use crate::model::{CheckStatus, Finding};
 use crate::platform::Result;
-use crate::platform::internal::ServerChange;
+use crate::platform::ServerChange;
 
 /// Directories and files with commands that the machine runs by itself.
 const PLACES: [&str; 4] = [

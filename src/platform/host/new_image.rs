@@ -9,8 +9,8 @@ use super::container::{ComposeService, Container};
 use super::installation::Runner;
 use super::platform::HostPlatform;
 use crate::files;
+use crate::platform::ServerChange;
 use crate::platform::image::change_image;
-use crate::platform::internal::ServerChange;
 use crate::platform::{Platform, Result, refused};
 
 /// The file of the [`Replacement`] in the run's directory.

@@ -16,10 +16,10 @@ use crate::files;
 use crate::journal::Armed;
 use crate::model::{Finding, Meter};
 use crate::platform::config::{change_seals, list_seals};
-use crate::platform::internal::{ServerChange, ServerSettings};
 use crate::platform::next_start::read_audit;
 use crate::platform::settings::{PlannedText, keep, name_of};
 use crate::platform::{NewSeal, Platform, Result, ScratchOptions, SwitchPlan, TransitAccess, bail};
+use crate::platform::{ServerChange, ServerSettings};
 
 /// Returns a configuration with this seal alone.
 pub(super) fn set_seal(text: &str, seal: &NewSeal) -> Result<String> {

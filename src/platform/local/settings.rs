@@ -10,9 +10,9 @@ use super::platform::LocalPlatform;
 use crate::bao::Node;
 use crate::journal::Armed;
 use crate::model::{Finding, Meter};
-use crate::platform::internal::{ServerChange, ServerSettings};
 use crate::platform::settings::{PlannedText, keep, name_of};
 use crate::platform::{NewSeal, Platform, Result, ScratchOptions, SwitchPlan, TransitAccess};
+use crate::platform::{ServerChange, ServerSettings};
 
 impl LocalPlatform {
     /// Returns the stanzas of the seal before the run, now, and after a change.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::context::internal::Error as ActionError;
+use crate::context::Error as ActionError;
 use crate::engine::Interrupt;
 use crate::event::{AutoApprove, Fanout};
 use crate::journal::Mark;

@@ -19,7 +19,6 @@ const MAX_KEYRINGS: usize = 1000;
 const LOCK_FILE: &str = "core/_migration";
 
 /// A copy whose data was found.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct DataCopy {
     pub(in crate::storage) container: Container,

@@ -19,7 +19,6 @@ mod update;
 mod walk;
 
 pub(crate) use archive::has_checksum;
-#[doc(hidden)]
 pub use copy::DataCopy;
 pub use entry::encode;
 pub(crate) use entry::{decode, is_foreign_lock};

@@ -15,7 +15,6 @@ pub enum DataSource<'a> {
     /// An uncompressed tar archive of its contents; a leading `./` is ignored.
     Tar(Box<dyn Read + Send + 'a>),
     /// A copy as people keep it.
-    #[doc(hidden)]
     Copy(&'a super::DataCopy),
 }
 

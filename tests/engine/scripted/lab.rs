@@ -301,7 +301,8 @@ impl Lab {
             session.keep_writes();
         }
         session.replicator = self.copy.clone().map(JournalReplicator::new);
-        let mut engine = session.engine(&self.io(faults));
+        let plan = session.create_plan();
+        let mut engine = session.create_engine(&plan, &self.io(faults));
         let (record, points) = (engine.ctx.marker.clone(), faults.clone());
         engine.ctx.marker = Arc::new(move |mark| {
             points.point(format!("before the mark {mark:?}"));
@@ -309,7 +310,7 @@ impl Lab {
             points.point(format!("after the mark {mark:?}"));
             Ok(())
         });
-        let outcome = session.execute(&mut engine).await?;
+        let outcome = session.carry_out(&mut engine).await?;
         faults.point("at the end");
         Ok(outcome)
     }
@@ -317,7 +318,9 @@ impl Lab {
     /// Runs without a journal.
     pub async fn dry_run(&self, faults: &Arc<Faults>) -> engine::Result<RunOutcome> {
         let session = self.session(self.target(faults), Mode::DryRun);
-        session.execute(&mut session.engine(&self.io(faults))).await
+        let plan = session.create_plan();
+        let mut engine = session.create_engine(&plan, &self.io(faults));
+        session.carry_out(&mut engine).await
     }
 
     /// Returns the outcome of an ended run: its command has nothing left to do.

@@ -3,7 +3,7 @@
 use itertools::Itertools;
 
 use super::{Flow, Next, Planner, Status};
-use crate::context::internal::Error;
+use crate::context::Error;
 use crate::context::{
     Diagnosis, EXAMINE_MEMBERS, FROM_BACKUP, GONE, LOSE_ENTRIES, LOSE_WRITES, Problem, Remedy,
     RunArguments, Situation, Survey, TOKEN_OUT, diagnose,

@@ -27,7 +27,7 @@ use self::template::{
     check_tmp, check_update_strategy,
 };
 use crate::model::Finding;
-use crate::platform::internal::ServerChange;
+use crate::platform::ServerChange;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::secrets::mounts::containers_with_fixed_key;
 use crate::platform::{Error, Result, Servers};

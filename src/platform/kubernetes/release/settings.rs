@@ -21,7 +21,6 @@ use crate::journal::Armed;
 use crate::model::{Finding, Meter};
 use crate::platform::config::ServerConfig;
 use crate::platform::config::hcl::Object;
-use crate::platform::internal::{ServerChange, ServerSettings};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::merge_or_try;
 use crate::platform::kubernetes::api::client::retry_on_conflict;
@@ -35,6 +34,7 @@ use crate::platform::{
     NewSeal, Platform, Result, RollbackKeeper, ScratchOptions, SwitchPlan, TransitAccess, bail,
     refused,
 };
+use crate::platform::{ServerChange, ServerSettings};
 
 const READ_AT_TRANSIT: &str = include_str!("read_at_transit.sh");
 

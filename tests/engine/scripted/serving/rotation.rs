@@ -175,7 +175,8 @@ impl World {
 
     /// Returns the shares in the file that the run writes.
     pub fn shares_of_file(&self) -> Vec<String> {
-        let keys = Keys::from_file(&self.serving().key_file).into_iter();
+        let file = std::fs::File::open(&self.serving().key_file).into_iter();
+        let keys = file.flat_map(Keys::read);
         let shares = keys.flat_map(|it| it.shares);
         shares.map(|it| it.expose_secret().to_owned()).collect()
     }
