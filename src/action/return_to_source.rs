@@ -115,7 +115,7 @@ impl Action for ReturnToSource {
         let must_stop = || ctx.interrupt.raised(1).is_some();
         let returned = ctx
             .platform
-            .return_to_source_until(self.watch, meter, &must_stop, &armed);
+            .return_to_source(self.watch, meter, &must_stop, &armed);
         Ok(Evidence::new(returned.await?).into())
     }
 }

@@ -64,7 +64,7 @@ async fn open_again(ctx: &Context, node: &dyn Node, armed: &Armed) -> Result<()>
 
 /// Refuses this cluster as its own transit server. Returns a warning about the token.
 async fn check_transit(ctx: &Context, access: &TransitAccess) -> Result<Option<String>> {
-    let settings = ctx.settings()?;
+    let settings = ctx.platform.settings();
     let read = async |path| {
         let answer = settings.read_at_transit(access, path).await?;
         Result::Ok(answer.get("data").cloned().unwrap_or(answer))

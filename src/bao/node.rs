@@ -47,19 +47,15 @@ pub trait Node: Send + Sync {
         armed: &Armed,
     ) -> Result<SealStatus>;
     /// `PUT sys/unseal` with one share and `migrate`, for a server that starts with another seal.
-    async fn unseal_to_migrate(&self, _share: &SecretString, _: &Armed) -> Result<()> {
-        Err(lacks_call(self.name(), "PUT sys/unseal"))
-    }
+    async fn unseal_to_migrate(&self, share: &SecretString, armed: &Armed) -> Result<()>;
     /// Makes a call of the rotation of the unseal keys, or of the recovery keys.
     async fn rotate_keys(
         &self,
-        _token: &SecretString,
-        _is_recovery: bool,
-        _: RotationCall<'_>,
-        _: &Armed,
-    ) -> Result<Rotation> {
-        Err(lacks_call(self.name(), "POST sys/rotate"))
-    }
+        token: &SecretString,
+        is_recovery: bool,
+        call: RotationCall<'_>,
+        armed: &Armed,
+    ) -> Result<Rotation>;
     /// `PUT sys/unseal` with `reset`: discards the shares received so far.
     async fn reset_unseal(&self, armed: &Armed) -> Result<SealStatus>;
     /// `PUT sys/seal`; deadline 120 s. The data no longer changes when it returns.
@@ -163,9 +159,7 @@ pub trait Node: Send + Sync {
     /// `GET <path>` on the data API: returns the whole response, `None` for 404.
     async fn read(&self, token: &SecretString, path: &str) -> Result<Option<Value>>;
     /// `GET <path>?help=1`: the plugin of the mount answers. It changes nothing, and needs no policy.
-    async fn ask_mount(&self, _token: &SecretString, path: &str) -> Result<()> {
-        Err(lacks_call(self.name(), &format!("GET {path}")))
-    }
+    async fn ask_mount(&self, token: &SecretString, path: &str) -> Result<()>;
 }
 
 fn lacks_call(node: &str, call: &str) -> Error {

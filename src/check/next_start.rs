@@ -8,7 +8,7 @@ use crate::platform::SealStage;
 
 /// Refuses a `seal` stanza that was added since the server started. Other checks would believe it.
 pub(super) async fn has_unloaded_seal(ctx: &Context, findings: &mut Findings) -> Result<bool> {
-    let files = ctx.settings()?.list_files_with_seal().await?;
+    let files = ctx.platform.settings().list_files_with_seal().await?;
     if files.is_empty() {
         return Ok(false);
     }
@@ -44,7 +44,7 @@ pub(super) async fn check(
         Request::Keys(keys) => Some(keys.out.as_path()),
         Request::Version(_) | Request::Seal(..) => None,
     };
-    let settings = ctx.settings()?;
+    let settings = ctx.platform.settings();
     let inspected = settings.inspect_next_start(&change, node, keys, out);
     findings.extend(inspected.await?);
     Ok(())

@@ -103,7 +103,7 @@ pub(super) async fn check(
     if !super::release::check_is_on_raft(&release, findings) {
         return Ok(None);
     }
-    let (settings, change) = (ctx.settings()?, request.change_at(SealStage::Done));
+    let (settings, change) = (ctx.platform.settings(), request.change_at(SealStage::Done));
     let inspected = settings.inspect_for(&change, change.version.is_none());
     findings.extend(inspected.await?);
     let members = ctx.platform.members();
@@ -266,7 +266,12 @@ async fn check_change(ctx: &Context, before: &str, findings: &mut Findings) -> R
     let stages = [SealStage::Forward, SealStage::Done];
     let changes = stages.map(|it| ctx.name_image(&request.change_at(it)));
     for change in changes.into_iter().dedup() {
-        let previewed = match ctx.settings()?.preview_change(before, &change).await {
+        let previewed = match ctx
+            .platform
+            .settings()
+            .preview_change(before, &change)
+            .await
+        {
             Err(error) if error.is_transient() => return Err(error.into()),
             previewed => previewed,
         };

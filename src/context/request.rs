@@ -9,8 +9,8 @@ use super::{Context, Error, Result};
 use super::{Keys, ROOT_TOKEN, RunArguments, Snapshot, Source, decode_share, fact, read_shares};
 use crate::journal::State;
 use crate::model::quote;
+use crate::platform::ServerChange;
 use crate::platform::{NewSeal, SealStage, SecretName};
-use crate::platform::{ServerChange, ServerSettings};
 
 /// The arguments of the command that started such a run. The journal records them: none is secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -180,12 +180,6 @@ impl Context {
         let why = "this runbook needs the arguments of `baoctl upgrade`, `migrate-seal` or `rotate-keys`: use that \
                    command, with --dry-run to check";
         self.request.as_ref().ok_or_else(|| Error::refused(why))
-    }
-
-    /// Returns what changes the version and the seal.
-    pub(crate) fn settings(&self) -> Result<&dyn ServerSettings> {
-        let why = "baoctl cannot change the servers of this platform";
-        self.platform.settings().ok_or_else(|| Error::refused(why))
     }
 }
 

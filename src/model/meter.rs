@@ -20,10 +20,6 @@ pub trait Meter: Send + Sync {
     fn advance(&self, unit: Unit, more: u64);
     /// Names what the operation waits for, for example `2 of 3 voters`.
     fn waiting(&self, what: &str);
-    /// True to end the waits of the released `return_to_source`. A run has its signals in its context.
-    fn is_interrupted(&self) -> bool {
-        false
-    }
 }
 
 /// A meter that ignores everything.

@@ -86,19 +86,16 @@ pub trait AutomationControl: Send + Sync {
     }
     /// Lets the reconcilers run the release again, once their source has what runs.
     ///
-    /// They are suspended again if the release changes within `watch`. Returns what was done.
-    async fn return_to_source(&self, _watch: Duration, _: &dyn Meter, _: &Armed) -> Result<String> {
-        Ok(String::new())
-    }
-    /// Does the same, and ends its waits once `must_stop` holds.
-    async fn return_to_source_until(
+    /// They are suspended again if the release changes within `watch`. The waits end once
+    /// `must_stop` holds. Returns what was done.
+    async fn return_to_source(
         &self,
-        watch: Duration,
-        meter: &dyn Meter,
+        _watch: Duration,
+        _: &dyn Meter,
         _must_stop: &(dyn Fn() -> bool + Sync),
-        armed: &Armed,
+        _: &Armed,
     ) -> Result<String> {
-        self.return_to_source(watch, meter, armed).await
+        Ok(String::new())
     }
     /// Suspends automation, or resumes what is suspended. Repeating it changes nothing.
     async fn toggle(&self, _: &Automation, _: &Armed) -> Result<()> {

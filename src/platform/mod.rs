@@ -50,7 +50,6 @@ pub(crate) use release::{describe_unseal, find_auto_seal};
 pub use repairs::{RaftFiles, Repairs, ReturnToRaft};
 pub use rollback::RollbackKeeper;
 pub use schedule::{Schedule, ScheduledJob, Scheduler};
-pub(crate) use scratch::start_trial;
 pub use scratch::{ScratchOptions, StartedScratch};
 pub use scratch::{ScratchServer, TriedTarget};
 pub use secrets::{SecretData, SecretName, Secrets, UNSEAL_KEY};

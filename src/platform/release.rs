@@ -231,23 +231,13 @@ pub trait ClusterRelease: Send + Sync {
     /// Returns a manual step if that fails.
     async fn tidy_up(&self, previous: &PreviousRelease, armed: &Armed) -> Option<String>;
     /// True if that release has the seal stanzas of today's.
-    async fn has_same_seal(&self, _: &PreviousRelease) -> Result<bool> {
-        Ok(false)
-    }
+    async fn has_same_seal(&self, previous: &PreviousRelease) -> Result<bool>;
     /// Returns the `path` of the storage stanza, if it has one.
-    async fn read_storage_path(&self) -> Result<Option<String>> {
-        Err(super::refused!(
-            "this platform cannot read the storage stanza"
-        ))
-    }
+    async fn read_storage_path(&self) -> Result<Option<String>>;
     /// Returns the name of the StatefulSet, the servers' configuration, and helm's values or null.
-    async fn read_installed(&self) -> Result<Option<(String, String, serde_json::Value)>> {
-        Ok(None)
-    }
+    async fn read_installed(&self) -> Result<Option<(String, String, serde_json::Value)>>;
     /// Returns the image of the servers.
-    fn get_image(&self) -> Option<&str> {
-        None
-    }
+    fn get_image(&self) -> Option<&str>;
     /// Tries [`ReleaseControl::route_clients`] without changing anything.
     async fn try_route(&self, service: &str, to: &str) -> Result<()>;
     /// Lists the reconcilers that apply the unseal Secret, each with the commit that it has fetched.
@@ -345,9 +335,7 @@ pub trait ReleaseControl: Send + Sync {
         None
     }
     /// Returns what changes the version and the seal; `None` if the platform cannot.
-    fn settings(&self) -> Option<&dyn ServerSettings> {
-        None
-    }
+    fn settings(&self) -> &dyn ServerSettings;
     /// Returns what configures and reads standbys; `None` if the platform cannot.
     fn standbys(&self) -> Option<&dyn Standbys> {
         None

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ServerChange;
 use super::volumes::NO_WRITTEN_STORE;
-use super::{Error, Platform, RaftSwitch, Result, refused};
+use super::{Error, RaftSwitch, Result, refused};
 use crate::bao::{Keys, Node};
 use crate::journal::Armed;
 use crate::model::Meter;
@@ -31,11 +31,11 @@ pub struct TriedTarget {
 #[derive(Clone, Copy, Default)]
 pub struct ScratchOptions<'a> {
     /// The snapshot of which its store is written.
-    pub(crate) snapshot: Option<&'a Path>,
+    pub snapshot: Option<&'a Path>,
     /// The version of [`RaftSwitch::version`].
     pub(crate) version: Option<&'a str>,
     /// Starts it as a member on Raft would start after this change.
-    pub(crate) change: Option<&'a ServerChange>,
+    pub change: Option<&'a ServerChange>,
     /// Gives it the seal of the members and their set-up, even if the operator skips trials of that.
     pub(crate) needs_seal: bool,
     /// True if that seal is known to need the network.
@@ -60,46 +60,11 @@ impl<'a> ScratchOptions<'a> {
             ..Self::new(Some(snapshot), None)
         }
     }
-
-    /// Starts it for one of the released methods.
-    pub(super) async fn start(
-        self,
-        platform: &(impl ScratchServer + ?Sized),
-        armed: &Armed,
-    ) -> Result<(Arc<dyn Node>, f64)> {
-        let started = platform.start_trial(self, armed).await?;
-        let started = started.ok_or_else(|| Error::Refused(NO_WRITTEN_STORE.to_owned()))?;
-        Ok((started.node, started.store_seconds))
-    }
-}
-
-/// Starts the scratch server, also on a platform that was written against a release.
-pub(crate) async fn start_trial(
-    platform: &dyn Platform,
-    options: ScratchOptions<'_>,
-    armed: &Armed,
-) -> Result<StartedScratch> {
-    if let Some(started) = platform.start_trial(options, armed).await? {
-        return Ok(started);
-    }
-    let version = options.version;
-    let (node, seconds) = match (options.snapshot, options.change.zip(platform.settings())) {
-        (None, _) => (platform.start_scratch(version, armed).await?, 0.0),
-        (Some(file), Some((change, it))) => {
-            (it.start_scratch_with(file, change, armed).await?, 0.0)
-        }
-        (Some(file), None) if options.needs_seal => {
-            let started = platform.start_scratch_with_seal(file, version, options.is_remote, armed);
-            started.await?
-        }
-        (Some(file), None) => platform.start_scratch_on(file, version, armed).await?,
-    };
-    Ok(StartedScratch::new(node, seconds))
 }
 
 /// A scratch server that answers.
 pub struct StartedScratch {
-    pub(crate) node: Arc<dyn Node>,
+    pub node: Arc<dyn Node>,
     /// The time that it took to write its store and to put that in place.
     pub(crate) store_seconds: f64,
     /// True if each new scratch server may make another key for the seal of the change.
@@ -112,7 +77,7 @@ pub struct StartedScratch {
 
 impl StartedScratch {
     /// Returns a server that makes no key, without warnings.
-    pub(crate) fn new(node: Arc<dyn Node>, store_seconds: f64) -> Self {
+    pub fn new(node: Arc<dyn Node>, store_seconds: f64) -> Self {
         Self {
             node,
             store_seconds,
@@ -138,41 +103,15 @@ pub(super) async fn write_scratch_store(
 /// Starts and removes the scratch server.
 #[async_trait]
 pub trait ScratchServer: Send + Sync {
-    /// Starts an empty Raft server beside the release, out of reach of its clients.
+    /// Starts a Raft server beside the release, out of reach of its clients.
     ///
     /// It has `raw_storage_endpoint` and the unauthenticated `sys/generate-root`. A leftover one is
-    /// discarded first. `version` is that of [`super::RaftSwitch::version`].
-    async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>>;
-    /// Starts the scratch server of any trial. `None` where only the released methods do that.
-    async fn start_trial(
+    /// discarded first.
+    async fn start_scratch(
         &self,
-        _: ScratchOptions<'_>,
-        _: &Armed,
-    ) -> Result<Option<StartedScratch>> {
-        Ok(None)
-    }
-    /// Starts it on the store of a snapshot. Also returns the seconds that the store took.
-    async fn start_scratch_on(
-        &self,
-        snapshot: &Path,
-        version: Option<&str>,
+        options: ScratchOptions<'_>,
         armed: &Armed,
-    ) -> Result<(Arc<dyn Node>, f64)> {
-        let options = ScratchOptions::new(Some(snapshot), version);
-        options.start(self, armed).await
-    }
-    /// Starts it on such a store with the seal of the members.
-    async fn start_scratch_with_seal(
-        &self,
-        snapshot: &Path,
-        version: Option<&str>,
-        is_remote: bool,
-        armed: &Armed,
-    ) -> Result<(Arc<dyn Node>, f64)> {
-        let mut options = ScratchOptions::new(Some(snapshot), version);
-        (options.needs_seal, options.is_remote) = (true, is_remote);
-        options.start(self, armed).await
-    }
+    ) -> Result<StartedScratch>;
     /// Returns the last lines of the log of that server.
     async fn scratch_log(&self, _lines: usize) -> Result<Vec<String>> {
         Err(Error::Refused(NO_WRITTEN_STORE.to_owned()))

@@ -46,9 +46,7 @@ pub trait Servers: Volumes {
     /// Kills the member's server and starts it again on the same data.
     ///
     /// Returns `false`, with nothing done, where that is no faster than an orderly shutdown.
-    async fn force_restart(&self, _member: &str, _: &Armed) -> Result<bool> {
-        Ok(false)
-    }
+    async fn force_restart(&self, member: &str, armed: &Armed) -> Result<bool>;
     /// Starts a server that is down. It never ends one that has started meanwhile: a follower that is
     /// killed while it joins does not recover.
     async fn start_server(&self, member: &str, armed: &Armed) -> Result<()> {

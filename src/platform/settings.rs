@@ -1,7 +1,6 @@
 //! Changes of the version and the seal of a release on Raft. Running servers keep what they have.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use async_trait::async_trait;
 use secrecy::SecretString;
@@ -114,16 +113,7 @@ pub trait ServerSettings: Send + Sync {
         armed: &Armed,
     ) -> Result<()>;
     /// Returns the seal from before the run. Its stanza may hold a credential.
-    async fn recall_seal(&self, _before: &str) -> Result<NewSeal> {
-        Ok(NewSeal::shamir())
-    }
-    /// Starts the scratch server on the store of a snapshot, as a member would start after the change.
-    async fn start_scratch_with(
-        &self,
-        snapshot: &Path,
-        change: &ServerChange,
-        armed: &Armed,
-    ) -> Result<Arc<dyn Node>>;
+    async fn recall_seal(&self, before: &str) -> Result<NewSeal>;
     /// Reads a path of the transit server with the address and the token that the scratch server has.
     async fn read_at_transit(&self, access: &TransitAccess, path: &str) -> Result<Value>;
 }

@@ -7,16 +7,14 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
+use super::Result;
 use super::external::RowCount;
-use super::{Error, Result, bail};
 use crate::files::remove_file;
 use crate::journal::Armed;
 use crate::model::Meter;
 use crate::storage::{Digest, DigestList, SavedStore, SnapshotReader, SourceState, StoreVoter};
 
 pub(super) const NO_WRITTEN_STORE: &str = "this platform takes no written Raft store";
-
-const NO_STAGED_DATA: &str = "this platform cannot replace a data directory";
 
 /// A data directory that is prepared on the source's volume, beside the one that it replaces.
 #[derive(Debug, Clone)]
@@ -138,13 +136,11 @@ pub trait Volumes: Send + Sync {
     /// Saves the Raft store in a directory of [`Volume::raft_aside`] in the same way.
     async fn save_moved_store(
         &self,
-        _member: &str,
-        _directory: &str,
-        _to: &Path,
-        _: &dyn Meter,
-    ) -> Result<Option<SavedStore>> {
-        bail!("this platform reads no moved Raft store")
-    }
+        member: &str,
+        directory: &str,
+        to: &Path,
+        meter: &dyn Meter,
+    ) -> Result<Option<SavedStore>>;
     /// Lists the values in the Raft store of a stopped server. It may use the file `scratch`.
     async fn list_raft_store(
         &self,
@@ -177,33 +173,30 @@ pub trait Volumes: Send + Sync {
         armed: &Armed,
     ) -> Result<()>;
     /// Returns the id and the address that the member has on Raft, after the switch.
-    async fn identify_voter(&self, _member: &str) -> Result<StoreVoter> {
-        Err(Error::Refused(NO_WRITTEN_STORE.to_owned()))
-    }
+    async fn identify_voter(&self, member: &str) -> Result<StoreVoter>;
     /// Makes a file the member's `vault.db`, whole or not at all. The file may be gone afterwards.
     ///
     /// Other Raft files move aside under `label` first: the server would replay their log over the
     /// store. The member must not run on Raft. A server on the old storage may be stopped.
     async fn place_raft_store(
         &self,
-        _member: &str,
-        _store: &Path,
-        _label: &str,
-        _: &dyn Meter,
-        _: &Armed,
-    ) -> Result<()> {
-        Err(Error::Refused(NO_WRITTEN_STORE.to_owned()))
-    }
+        member: &str,
+        store: &Path,
+        label: &str,
+        meter: &dyn Meter,
+        armed: &Armed,
+    ) -> Result<()>;
     /// Creates or updates a staged data directory, and hashes it. The server may run on Raft.
-    async fn stage_data(&self, _: &StagedData, _: &dyn Meter, _: &Armed) -> Result<DigestList> {
-        Err(Error::Refused(NO_STAGED_DATA.to_owned()))
-    }
+    async fn stage_data(
+        &self,
+        data: &StagedData,
+        meter: &dyn Meter,
+        armed: &Armed,
+    ) -> Result<DigestList>;
     /// Moves the old data into the new directory `aside`, and the staged data into its place.
     ///
     /// The migration lock stays. After an interruption the data must be staged again.
-    async fn place_data(&self, _: &StagedData, _aside: &str, _: &Armed) -> Result<()> {
-        Err(Error::Refused(NO_STAGED_DATA.to_owned()))
-    }
+    async fn place_data(&self, data: &StagedData, aside: &str, armed: &Armed) -> Result<()>;
     /// Ends a running `bao operator migrate`, and removes its output or an unfinished store.
     async fn discard_migration(&self, member: &str, armed: &Armed) -> Result<()>;
 

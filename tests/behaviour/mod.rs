@@ -134,7 +134,11 @@ async fn check_secrets(platform: &dyn Platform, armed: &Armed) {
 
 async fn check_scratch_server(platform: &dyn Platform, armed: &Armed) {
     for _ in 0..2 {
-        let node = platform.start_scratch(None, armed).await.unwrap();
+        let node = platform
+            .start_scratch(baoctl::platform::ScratchOptions::default(), armed)
+            .await
+            .unwrap()
+            .node;
         assert!(!node.seal_status().await.unwrap().initialized);
         assert!(!platform.leftovers().await.unwrap().is_empty());
     }

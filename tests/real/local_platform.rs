@@ -587,7 +587,12 @@ async fn switch_to_raft_starts_followers_once_and_keeps_the_first_member() {
 #[tokio::test]
 async fn scratch_node_starts_empty_and_is_removed_completely() {
     let work = Work::new();
-    let node = work.platform.start_scratch(None, &armed()).await.unwrap();
+    let node = work
+        .platform
+        .start_scratch(baoctl::platform::ScratchOptions::default(), &armed())
+        .await
+        .unwrap()
+        .node;
     let status = node.seal_status().await.unwrap();
     assert!(!status.initialized);
     assert_eq!(status.storage_type, "raft");
@@ -597,7 +602,11 @@ async fn scratch_node_starts_empty_and_is_removed_completely() {
 
     // As after a crash, which leaves the first node.
     let opened = LocalPlatform::open(work.platform.work_dir()).unwrap();
-    let node = opened.start_scratch(None, &armed()).await.unwrap();
+    let node = opened
+        .start_scratch(baoctl::platform::ScratchOptions::default(), &armed())
+        .await
+        .unwrap()
+        .node;
     assert!(!node.seal_status().await.unwrap().initialized);
     assert_ne!(opened.instance("scratch").await.unwrap().unwrap(), first);
     for _ in 0..2 {

@@ -7,7 +7,7 @@ use super::trial::{
 };
 use crate::action::prelude::*;
 use crate::platform::ServerChange;
-use crate::platform::{self, ScratchOptions, StartedScratch};
+use crate::platform::{ScratchOptions, StartedScratch};
 use crate::storage::EntryFilter;
 
 /// Starts the scratch node on the copy in [`STORE_SNAPSHOT`].
@@ -20,7 +20,7 @@ pub async fn start_on_copy(
     let (copy, change) = (ctx.file(STORE_SNAPSHOT), &ctx.name_image(change));
     let mut options = ScratchOptions::after(change, &copy);
     options.needs_seal = needs_seal;
-    Ok(platform::start_trial(ctx.platform.as_ref(), options, armed).await?)
+    Ok(ctx.platform.start_scratch(options, armed).await?)
 }
 
 /// Starts the scratch node, unseals it, and returns it once it leads. The node keeps running.

@@ -60,7 +60,7 @@ async fn try_old_seal(ctx: &Context, armed: &Armed) -> Result<()> {
         now if now == SHAMIR => return Ok(()),
         _ => SealStage::Done,
     };
-    let seal = Some((ctx.settings()?.recall_seal(&settings).await?, stage));
+    let seal = Some((ctx.platform.settings().recall_seal(&settings).await?, stage));
     let change = ServerChange {
         version: None,
         image: None,

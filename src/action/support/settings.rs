@@ -11,7 +11,11 @@ use crate::platform::SwitchPlan;
 pub async fn describe_change(ctx: &Context, change: &ServerChange) -> Result<Vec<String>> {
     let before = ctx.fact::<CheckedCluster>()?.settings;
     let change = &ctx.name_image(change);
-    let plan = ctx.settings()?.preview_change(&before, change).await?;
+    let plan = ctx
+        .platform
+        .settings()
+        .preview_change(&before, change)
+        .await?;
     Ok(list_calls(&plan))
 }
 
@@ -25,7 +29,7 @@ fn list_calls(plan: &SwitchPlan) -> Vec<String> {
 pub async fn has_change(ctx: &Context, change: &ServerChange) -> Result<bool> {
     let before = ctx.fact::<CheckedCluster>()?.settings;
     let change = &ctx.name_image(change);
-    Ok(ctx.settings()?.has_change(&before, change).await?)
+    Ok(ctx.platform.settings().has_change(&before, change).await?)
 }
 
 /// Changes the release, unless that is done. Its servers are outdated afterwards.
@@ -34,7 +38,10 @@ pub async fn apply_change(ctx: &Context, change: &ServerChange, armed: &Armed) -
     if has_change(ctx, change).await? {
         return Ok(());
     }
-    let (before, settings) = (ctx.fact::<CheckedCluster>()?.settings, ctx.settings()?);
+    let (before, settings) = (
+        ctx.fact::<CheckedCluster>()?.settings,
+        ctx.platform.settings(),
+    );
     let change = &ctx.name_image(change);
     Pass::forget(ctx)?;
     // A refused preview must not stop a rollback: the change reports what stops it.

@@ -262,7 +262,7 @@ async fn restore_with_shares(
 ) -> Result<Arc<dyn Node>> {
     let (version, mut watch) = (ctx.fact::<Source>()?.downgrade, Stopwatch::start());
     let options = ScratchOptions::new(None, version.as_deref());
-    let started = platform::start_trial(ctx.platform.as_ref(), options, armed);
+    let started = ctx.platform.start_scratch(options, armed);
     let started = started.await?.node;
     let node = started.as_ref();
     timings.start = watch.lap();
@@ -318,7 +318,7 @@ pub async fn start_on_store(
     };
     let mut watch = Stopwatch::start();
     let start = async {
-        let started = platform::start_trial(ctx.platform.as_ref(), options, armed).await?;
+        let started = ctx.platform.start_scratch(options, armed).await?;
         let (node, writing) = (started.node, started.store_seconds);
         timings.store = Some(writing);
         let start = (watch.lap() - writing).max(0.0);

@@ -164,8 +164,8 @@ impl ReleaseControl for HostPlatform {
         Some(self)
     }
 
-    fn settings(&self) -> Option<&dyn ServerSettings> {
-        Some(self)
+    fn settings(&self) -> &dyn ServerSettings {
+        self
     }
 
     async fn isolation_obstacle(&self) -> Result<Option<String>> {

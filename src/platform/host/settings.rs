@@ -1,7 +1,6 @@
 //! Changes the seal in the server's configuration, and the image of a container.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use async_trait::async_trait;
 use serde_json::Value;
@@ -18,7 +17,7 @@ use crate::model::{Finding, Meter};
 use crate::platform::config::{change_seals, list_seals};
 use crate::platform::next_start::read_audit;
 use crate::platform::settings::{PlannedText, keep, name_of};
-use crate::platform::{NewSeal, Platform, Result, ScratchOptions, SwitchPlan, TransitAccess, bail};
+use crate::platform::{NewSeal, Platform, Result, SwitchPlan, TransitAccess, bail};
 use crate::platform::{ServerChange, ServerSettings};
 
 /// Returns a configuration with this seal alone.
@@ -155,16 +154,6 @@ impl ServerSettings for HostPlatform {
 
     async fn recall_seal(&self, before: &str) -> Result<NewSeal> {
         NewSeal::in_force(&self.plan_seal(before, &ServerChange::default())?.1.before)
-    }
-
-    async fn start_scratch_with(
-        &self,
-        snapshot: &Path,
-        change: &ServerChange,
-        armed: &Armed,
-    ) -> Result<Arc<dyn Node>> {
-        let options = ScratchOptions::after(change, snapshot);
-        Ok(options.start(self, armed).await?.0)
     }
 
     async fn read_at_transit(&self, access: &TransitAccess, path: &str) -> Result<Value> {

@@ -120,8 +120,8 @@ impl ReleaseControl for LocalPlatform {
         Some(self)
     }
 
-    fn settings(&self) -> Option<&dyn ServerSettings> {
-        Some(self)
+    fn settings(&self) -> &dyn ServerSettings {
+        self
     }
 
     async fn is_isolated(&self) -> Result<bool> {

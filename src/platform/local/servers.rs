@@ -91,24 +91,18 @@ impl<T: Machine> Servers for T {
 
 #[async_trait]
 impl ScratchServer for LocalPlatform {
-    async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
-        let options = ScratchOptions::new(None, version);
-        Ok(options.start(self, armed).await?.0)
-    }
-
-    async fn start_trial(
+    async fn start_scratch(
         &self,
         options: ScratchOptions<'_>,
         armed: &Armed,
-    ) -> Result<Option<StartedScratch>> {
+    ) -> Result<StartedScratch> {
         self.discard_scratch(armed).await?;
         self.topology().check_seal()?;
         let mut seal = self.topology().seal.clone();
         if let Some(change) = options.change {
             seal = change_seals(&seal, &seal, change)?;
         }
-        let started = start_own_scratch(self, options.snapshot, &seal);
-        started.await.map(Some)
+        start_own_scratch(self, options.snapshot, &seal).await
     }
 
     async fn scratch_log(&self, lines: usize) -> Result<Vec<String>> {

@@ -1,17 +1,15 @@
 //! Changes the seal of the local servers. Their version is that of their program.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use async_trait::async_trait;
 use serde_json::Value;
 
 use super::platform::LocalPlatform;
-use crate::bao::Node;
 use crate::journal::Armed;
 use crate::model::{Finding, Meter};
 use crate::platform::settings::{PlannedText, keep, name_of};
-use crate::platform::{NewSeal, Platform, Result, ScratchOptions, SwitchPlan, TransitAccess};
+use crate::platform::{NewSeal, Platform, Result, SwitchPlan, TransitAccess};
 use crate::platform::{ServerChange, ServerSettings};
 
 impl LocalPlatform {
@@ -61,16 +59,6 @@ impl ServerSettings for LocalPlatform {
 
     async fn recall_seal(&self, before: &str) -> Result<NewSeal> {
         NewSeal::in_force(&self.plan_seal(before, &ServerChange::default())?.before)
-    }
-
-    async fn start_scratch_with(
-        &self,
-        snapshot: &Path,
-        change: &ServerChange,
-        armed: &Armed,
-    ) -> Result<Arc<dyn Node>> {
-        let options = ScratchOptions::after(change, snapshot);
-        Ok(options.start(self, armed).await?.0)
     }
 
     async fn read_at_transit(&self, access: &TransitAccess, path: &str) -> Result<Value> {

@@ -12,8 +12,8 @@ use baoctl::model::{Meter, StorageKind, Target};
 use baoctl::platform::{
     Automation, AutomationControl, Backups, Client, ClientService, Clients, ClosedServices, Error,
     FoundClients, Instance, JobState, Jobs, Network, Platform, PreviousRelease, RaftSwitch,
-    Release, ReleaseControl, Result, ScratchServer, SecretData, SecretName, Secrets,
-    ServerSettings, Servers, SuspendedBy, SwitchPlan,
+    Release, ReleaseControl, Result, ScratchOptions, ScratchServer, SecretData, SecretName,
+    Secrets, ServerSettings, Servers, StartedScratch, SuspendedBy, SwitchPlan,
 };
 use jiff::Timestamp;
 use secrecy::ExposeSecret;
@@ -206,7 +206,7 @@ impl Servers for ScriptedPlatform {
     }
 
     fn has_controller(&self) -> bool {
-        self.settings().is_some()
+        self.handle.world.lock().unwrap().serving.is_some()
     }
 
     fn diagnosis_hint(&self, member: &str) -> String {
@@ -258,9 +258,8 @@ impl Servers for ScriptedPlatform {
 
 #[async_trait]
 impl ReleaseControl for ScriptedPlatform {
-    fn settings(&self) -> Option<&dyn ServerSettings> {
-        let is_serving = self.handle.world.lock().unwrap().serving.is_some();
-        is_serving.then_some(self)
+    fn settings(&self) -> &dyn ServerSettings {
+        self
     }
 
     async fn client_services(&self) -> Result<Vec<ClientService>> {
@@ -370,48 +369,44 @@ impl ReleaseControl for ScriptedPlatform {
 
 #[async_trait]
 impl ScratchServer for ScriptedPlatform {
-    async fn start_scratch(&self, _: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
+    async fn start_scratch(
+        &self,
+        options: ScratchOptions<'_>,
+        armed: &Armed,
+    ) -> Result<StartedScratch> {
         self.discard_scratch(armed).await?;
-        self.act("start scratch", |world| {
-            world.members.insert(SCRATCH.to_owned(), Member::default());
-            world.start(SCRATCH).map_err(Error::Refused)
+        let entries = options
+            .snapshot
+            .map(data_dir::unpack)
+            .transpose()?
+            .map(Arc::new);
+        let name = if entries.is_some() {
+            "start scratch on a store"
+        } else {
+            "start scratch"
+        };
+        self.act(name, |world| {
+            let raft = entries.map(|entries| {
+                let group = Some(world.found(SCRATCH));
+                RaftFiles { group, entries }
+            });
+            let member = Member {
+                raft,
+                ..Member::default()
+            };
+            world.members.insert(SCRATCH.to_owned(), member);
+            let started = match options.change {
+                Some(change) => {
+                    let mut settings = world.serving().settings.change(change);
+                    settings.has_hook = false;
+                    world.start_with(SCRATCH, settings)
+                }
+                None => world.start(SCRATCH),
+            };
+            started.map_err(Error::Refused)
         })
         .await?;
-        self.node(SCRATCH)
-    }
-
-    async fn start_scratch_on(
-        &self,
-        snapshot: &Path,
-        _: Option<&str>,
-        armed: &Armed,
-    ) -> Result<(Arc<dyn Node>, f64)> {
-        self.discard_scratch(armed).await?;
-        let entries = Arc::new(data_dir::unpack(snapshot)?);
-        self.act("start scratch on a store", |world| {
-            let group = Some(world.found(SCRATCH));
-            let raft = Some(RaftFiles { group, entries });
-            world.members.insert(
-                SCRATCH.to_owned(),
-                Member {
-                    raft,
-                    ..Member::default()
-                },
-            );
-            world.start(SCRATCH).map_err(Error::Refused)
-        })
-        .await?;
-        Ok((self.node(SCRATCH)?, 0.0))
-    }
-
-    async fn start_scratch_with_seal(
-        &self,
-        snapshot: &Path,
-        version: Option<&str>,
-        _: bool,
-        armed: &Armed,
-    ) -> Result<(Arc<dyn Node>, f64)> {
-        self.start_scratch_on(snapshot, version, armed).await
+        Ok(StartedScratch::new(self.node(SCRATCH)?, 0.0))
     }
 
     async fn discard_scratch(&self, _: &Armed) -> Result<()> {

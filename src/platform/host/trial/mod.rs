@@ -21,7 +21,7 @@ use super::names::{OWN_DIRECTORY, PLAIN_TRIAL, TRIAL_PREFIX, is_plain_trial};
 use super::platform::HostPlatform;
 use super::unit::Unit;
 use super::writable::try_replace;
-use crate::bao::{HttpNode, Node, Transport};
+use crate::bao::{HttpNode, Transport};
 use crate::files::{self, file_error};
 use crate::journal::Armed;
 use crate::model::Meter;
@@ -53,11 +53,6 @@ struct TrialServer {
 
 #[async_trait]
 impl ScratchServer for HostPlatform {
-    async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
-        let options = ScratchOptions::new(None, version);
-        Ok(options.start(self, armed).await?.0)
-    }
-
     async fn scratch_log(&self, lines: usize) -> Result<Vec<String>> {
         let name = self.trial_name();
         match &self.installation.runner {
@@ -66,11 +61,11 @@ impl ScratchServer for HostPlatform {
         }
     }
 
-    async fn start_trial(
+    async fn start_scratch(
         &self,
         options: ScratchOptions<'_>,
         armed: &Armed,
-    ) -> Result<Option<StartedScratch>> {
+    ) -> Result<StartedScratch> {
         self.discard_scratch(armed).await?;
         self.version().await?;
         // A written store needs only the program: the empty server has tried the set-up.
@@ -80,7 +75,7 @@ impl ScratchServer for HostPlatform {
         if !options.needs_seal && image.is_none() && (tries_store || is_plain_trial()) {
             let mut started = start_own_scratch(self, options.snapshot, "").await?;
             started.warnings.extend(self.describe_plain_trial());
-            return Ok(Some(started));
+            return Ok(started);
         }
         let (config, has_network) = self.plan_trial(options)?;
         // While it exists, `leftovers` names the trial.
@@ -116,12 +111,12 @@ impl ScratchServer for HostPlatform {
         let owner = self.owner_file();
         files::write_private(&owner, b"")?;
         files::copy_owner(&trial.socket, &owner)?;
-        Ok(Some(StartedScratch {
+        Ok(StartedScratch {
             // The trial of a unit runs no start script.
             may_make_key: former_image.is_some(),
             former_image,
             ..StartedScratch::new(node, store_seconds)
-        }))
+        })
     }
 
     /// Tries the writes of the outage. The scratch server was the target itself.

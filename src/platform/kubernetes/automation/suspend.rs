@@ -171,16 +171,6 @@ impl AutomationControl for KubernetesPlatform {
         &self,
         watch: Duration,
         meter: &dyn Meter,
-        armed: &Armed,
-    ) -> Result<String> {
-        self.return_to_source_until(watch, meter, &|| meter.is_interrupted(), armed)
-            .await
-    }
-
-    async fn return_to_source_until(
-        &self,
-        watch: Duration,
-        meter: &dyn Meter,
         must_stop: &(dyn Fn() -> bool + Sync),
         armed: &Armed,
     ) -> Result<String> {

@@ -72,16 +72,11 @@ storage "raft" {
 
 #[async_trait]
 impl ScratchServer for KubernetesPlatform {
-    async fn start_scratch(&self, version: Option<&str>, armed: &Armed) -> Result<Arc<dyn Node>> {
-        let options = ScratchOptions::new(None, version);
-        Ok(options.start(self, armed).await?.0)
-    }
-
-    async fn start_trial(
+    async fn start_scratch(
         &self,
         options: ScratchOptions<'_>,
         armed: &Armed,
-    ) -> Result<Option<StartedScratch>> {
+    ) -> Result<StartedScratch> {
         self.discard_scratch(armed).await?;
         let mut release = self.read_release().await?;
         let image = template_image(&release.set).to_owned();
@@ -129,14 +124,14 @@ impl ScratchServer for KubernetesPlatform {
         }
         started?;
         let seal = options.change.and_then(|it| it.seal.as_ref());
-        Ok(Some(StartedScratch {
+        Ok(StartedScratch {
             node,
             store_seconds,
             // An init container may write the file.
             may_make_key: seal.is_some_and(|it| it.0.stanza.contains("file://")),
             former_image: Some(image),
             warnings,
-        }))
+        })
     }
 
     async fn scratch_log(&self, lines: usize) -> Result<Vec<String>> {

@@ -1,7 +1,6 @@
 //! Gives a release on Raft another version or seal, with the driver that the options name.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use async_trait::async_trait;
 use k8s_openapi::api::apps::v1::StatefulSet;
@@ -31,8 +30,7 @@ use crate::platform::kubernetes::pods::scratch;
 use crate::platform::next_start::{FIND_UNWRITABLE, check_audit, list_written, read_audit};
 use crate::platform::settings::{keep, name_of, recall};
 use crate::platform::{
-    NewSeal, Platform, Result, RollbackKeeper, ScratchOptions, SwitchPlan, TransitAccess, bail,
-    refused,
+    NewSeal, Platform, Result, RollbackKeeper, SwitchPlan, TransitAccess, bail, refused,
 };
 use crate::platform::{ServerChange, ServerSettings};
 
@@ -148,16 +146,6 @@ impl ServerSettings for KubernetesPlatform {
     async fn recall_seal(&self, before: &str) -> Result<NewSeal> {
         let plan = self.plan_change(before, &ServerChange::default()).await?;
         NewSeal::in_force(&plan.before.config)
-    }
-
-    async fn start_scratch_with(
-        &self,
-        snapshot: &Path,
-        change: &ServerChange,
-        armed: &Armed,
-    ) -> Result<Arc<dyn Node>> {
-        let options = ScratchOptions::after(change, snapshot);
-        Ok(options.start(self, armed).await?.0)
     }
 
     async fn read_at_transit(&self, access: &TransitAccess, path: &str) -> Result<Value> {

@@ -205,8 +205,8 @@ impl ReleaseControl for KubernetesPlatform {
         Some(self)
     }
 
-    fn settings(&self) -> Option<&dyn ServerSettings> {
-        Some(self)
+    fn settings(&self) -> &dyn ServerSettings {
+        self
     }
 
     fn can_set_version(&self) -> bool {

@@ -1,23 +1,15 @@
 //! The version and the seal of the release. Running servers keep theirs.
 
-use std::path::Path;
-use std::sync::Arc;
-
 use async_trait::async_trait;
-use baoctl::bao::Node;
 use baoctl::journal::Armed;
 use baoctl::model::{Finding, Meter};
 use baoctl::platform::{
-    Error, NewSeal, Result, ScratchServer, SealStage, ServerChange, ServerSettings, Servers,
-    SwitchPlan, TransitAccess,
+    NewSeal, Result, SealStage, ServerChange, ServerSettings, SwitchPlan, TransitAccess,
 };
 use serde_json::{Value, json};
 
 use super::SHAMIR;
-use crate::scripted::data_dir;
 use crate::scripted::platform::ScriptedPlatform;
-use crate::scripted::raft::RaftFiles;
-use crate::scripted::world::{Member, SCRATCH};
 
 /// What a server starts with.
 ///
@@ -36,7 +28,7 @@ pub struct Settings {
 
 impl Settings {
     /// Returns what a change makes of these settings from before the run.
-    fn change(&self, change: &ServerChange) -> Self {
+    pub fn change(&self, change: &ServerChange) -> Self {
         let mut then = self.clone();
         if let Some(version) = &change.version {
             then.version.clone_from(version);
@@ -114,31 +106,6 @@ impl ServerSettings for ScriptedPlatform {
             variables: Vec::new(),
         })
         .await
-    }
-
-    async fn start_scratch_with(
-        &self,
-        snapshot: &Path,
-        change: &ServerChange,
-        armed: &Armed,
-    ) -> Result<Arc<dyn Node>> {
-        self.discard_scratch(armed).await?;
-        let entries = Arc::new(data_dir::unpack(snapshot)?);
-        self.act("start scratch on a store", |world| {
-            let group = Some(world.found(SCRATCH));
-            let member = Member {
-                raft: Some(RaftFiles { group, entries }),
-                ..Member::default()
-            };
-            world.members.insert(SCRATCH.to_owned(), member);
-            let settings = Settings {
-                has_hook: false,
-                ..world.serving().settings.change(change)
-            };
-            world.start_with(SCRATCH, settings).map_err(Error::Refused)
-        })
-        .await?;
-        self.node(SCRATCH)
     }
 
     async fn read_at_transit(&self, _: &TransitAccess, _: &str) -> Result<Value> {
