@@ -1661,7 +1661,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__migrate__subcmd__raft)
-            opts="-n -y -q -v -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --accept-single-backup --lose-writes-of --source --take-services --repo --cluster-dir --from-snapshot --cluster-id --lose-data --sops-file --help"
+            opts="-n -y -q -v -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --accept-single-backup --lose-writes-of --source --take-services --repo --cluster-dir --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1784,18 +1784,6 @@ _baoctl() {
                     return 0
                     ;;
                 --cluster-dir)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --from-snapshot)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --cluster-id)
-                    COMPREPLY=($(compgen -f "${cur}"))
-                    return 0
-                    ;;
-                --sops-file)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

@@ -167,9 +167,6 @@ raft\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l source -d 'Move this release, which is on PostgreSQL, to the empty release that --release names' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l cluster-dir -d 'Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l from-snapshot -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l cluster-id -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l sops-file -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l standby-reads -d 'Let standbys answer reads, which relieves the leader'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l consistent-reads -d 'Let clients read their own writes, which is the default'
@@ -183,7 +180,6 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s q -l quie
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l accept-single-backup -d 'Continue with the run\'s own backup alone, although Velero or a driver with VolumeSnapshots could make another'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l take-services -d 'Let the Services of that release lead to the new one afterwards'
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l lose-data
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l vault -d 'Release of the Vault, as `helm list` names it, or the name of a Deployment' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'

@@ -1,6 +1,6 @@
 //! Translates the earlier names of format 1, those of release 565e4f8, as they are read.
 //!
-//! Nothing is written with them, and no stored file is changed. `cli/earlier.rs` has their flags.
+//! Nothing is written with them, and no stored file is changed.
 
 use serde_json::{Map, Value, json};
 use yamlpath::{Component, Document};

@@ -10,10 +10,9 @@ use super::args::OutputArgs;
 use super::help::shorten_help;
 use super::target::RELEASE;
 use super::{
-    attach, backup, check, cleanup, completions, docs, earlier, history, hosts, interview, join,
-    land, man, migrate_raft, migrate_seal, migrate_vault, refused, rehearse, repair, report,
-    reseed, restore, resume, rollback, rotate_keys, runbook, scale, snapshot, status, upgrade,
-    watch,
+    attach, backup, check, cleanup, completions, docs, history, hosts, interview, join, land, man,
+    migrate_raft, migrate_seal, migrate_vault, refused, rehearse, repair, report, reseed, restore,
+    resume, rollback, rotate_keys, runbook, scale, snapshot, status, upgrade, watch,
 };
 use crate::attach::{can_ask, is_run_process};
 use crate::model::{Reach, Syntax};
@@ -165,18 +164,16 @@ pub fn main() -> ExitCode {
     code
 }
 
-/// Returns the command line with the commands that neither the help nor the completions have.
+/// Returns the command line with the command that neither the help nor the completions have.
 fn whole_command_line() -> clap::Command {
-    let lock = earlier::Lock::command().name("lock");
     let transfer = hosts::Transfer::command().name("transfer");
-    command_line().subcommands([lock, transfer].map(|it| it.hide(true)))
+    command_line().subcommand(transfer.hide(true))
 }
 
 fn run_command_line() -> ExitCode {
     let matches = whole_command_line().try_get_matches();
     let exit = matches.and_then(|matches| {
         Ok(match matches.subcommand() {
-            Some(("lock", lock)) => wait_for(earlier::run(earlier::Lock::from_arg_matches(lock)?)),
             Some(("transfer", given)) => hosts::Transfer::from_arg_matches(given)?.run(),
             _ if hosts::are_named(&matches) => block_on(hosts::run(matches, &command_line())),
             _ => launch(Cli::from_arg_matches(&matches)?.command, &matches),

@@ -1,7 +1,6 @@
 //! `baoctl migrate-raft`.
 
 use super::args::RepositoryArgs;
-use super::earlier::MigrateArgs;
 use super::run::StartArgs;
 use crate::operation::RunKind;
 use crate::session::{Exit, Result, RunOptions};
@@ -53,28 +52,26 @@ pub struct Args {
     #[arg(conflicts_with = "source")]
     lose_writes_of: Option<String>,
     /// Move this release, which is on PostgreSQL, to the empty release that --release names
-    #[arg(long, value_name = "RELEASE")]
-    #[arg(conflicts_with_all = ["repo", "from_snapshot", "lose_data", "sops_file"])]
+    #[arg(long, value_name = "RELEASE", conflicts_with = "repo")]
     source: Option<String>,
     /// Let the Services of that release lead to the new one afterwards
     #[arg(long, requires = "source")]
     take_services: bool,
     #[command(flatten)]
     repository: RepositoryArgs,
-    #[command(flatten)]
-    earlier: MigrateArgs,
 }
 
 pub(super) async fn run(mut args: Args) -> Result<Exit> {
-    let has_runbook = args.start.runbook.runbook.is_some();
-    let (kind, earlier) = args.earlier.translate(has_runbook)?;
     let options = RunOptions {
         repository: args.repository.source()?,
         single_backup: args.accept_single_backup,
         take_services: args.take_services,
-        ..earlier
+        ..RunOptions::default()
     };
-    let kind = args.source.as_ref().map_or(kind, |_| RunKind::Vault);
+    let kind = args
+        .source
+        .as_ref()
+        .map_or(RunKind::Migrate, |_| RunKind::Vault);
     args.start.target.vault = args.source;
     args.start.arguments.given_up_storage = args.lose_writes_of;
     args.start.start(kind, options).await

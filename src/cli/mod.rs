@@ -8,7 +8,6 @@ mod cleanup;
 mod command;
 mod completions;
 mod docs;
-mod earlier;
 mod help;
 mod history;
 mod hosts;

@@ -62,12 +62,7 @@ pub struct Args {
     source: StorageKind,
     /// Use a copy of this data directory instead of sample data: a directory, or a tar, gzip, zstd or zip file, with the
     /// data at any depth. With --source pebbledb: the directory of the store
-    #[arg(
-        long,
-        alias = "from-tree",
-        value_name = "DIR",
-        conflicts_with = "from_snapshot"
-    )]
+    #[arg(long, value_name = "DIR", conflicts_with = "from_snapshot")]
     data_dir: Option<PathBuf>,
     #[command(flatten)]
     snapshot: SnapshotArgs,

@@ -237,7 +237,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
 /// Returns the process that runs the migration.
 ///
 /// The journal's lock names a process on this machine, the Lease one on another machine.
-pub(super) async fn find_lock_holder(target: &OpenTarget) -> Option<String> {
+async fn find_lock_holder(target: &OpenTarget) -> Option<String> {
     if journal::is_locked(&target.journal).unwrap_or(false) {
         let holder = journal::Holder::read(&target.journal);
         return Some(holder.map_or_else(|| "another process".to_owned(), |it| it.to_string()));

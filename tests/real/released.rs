@@ -279,7 +279,7 @@ fn entry_gone_from_a_store_that_was_never_compared_is_unexplained() {
 }
 
 #[test]
-fn earlier_flags_and_step_names_run_an_earlier_runbook() {
+fn earlier_step_names_run_an_earlier_runbook() {
     let target = TestTarget::new();
     fixtures::unpack("migrate-raft", "finished", &target.path("recorded"));
     let path = |name: &str| target.path(name).to_str().unwrap().to_owned();
@@ -287,29 +287,16 @@ fn earlier_flags_and_step_names_run_an_earlier_runbook() {
     let source = [
         "rehearse",
         "--source-only",
-        "--from-tree",
+        "--data-dir",
         &data,
         "--keys-file",
         &keys,
     ];
     target.run(&source).expect_code(0);
     let run = |args: &[&str]| target.run(&[args, &["--yes", "--confirm-outage=local"]].concat());
-    run(&[
-        "migrate-raft",
-        "--runbook=reseed",
-        "--lose-data",
-        "--until=snapshot",
-    ])
-    .expect_code(0)
-    .expect_words(&["stopped after step `backup`"]);
-    run(&[
-        "migrate-raft",
-        "--from-snapshot",
-        &path("recorded/run/final.snap"),
-        "--cluster-id=other",
-    ])
-    .expect_code(5)
-    .expect_words(&["restore-snapshot"]);
+    run(&["reseed", "--lose-data", "--until=snapshot"])
+        .expect_code(0)
+        .expect_words(&["stopped after step `backup`"]);
 
     let book = path("earlier.yaml");
     fs::write(
@@ -318,19 +305,6 @@ fn earlier_flags_and_step_names_run_an_earlier_runbook() {
     )
     .unwrap();
     run(&["migrate-raft", "--runbook", &book, "--until=record-keys"]).expect_code(0);
-    for verb in ["show", "break"] {
-        target
-            .run(&["lock", verb])
-            .expect_code(0)
-            .expect_words(&["no process holds the lock"]);
-    }
-    let held = baoctl::journal::Journal::open(&target.journal()).unwrap();
-    target
-        .run(&["lock", "show"])
-        .expect_code(0)
-        .expect_words(&["held by"]);
-    target.run(&["lock", "break"]).expect_code(6);
-    drop(held);
     run(&["resume", "--from=apply", "--until=land"])
         .expect_code(0)
         .expect_words(&["0 missing"]);
