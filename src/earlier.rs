@@ -61,11 +61,12 @@ const RECORD: &Names = &[
     ("loss", "lost_writes"),
 ];
 /// Fields, each within the value that a pointer into the record names.
-const FIELDS: [(&str, &Names); 6] = [
+const FIELDS: [(&str, &Names); 7] = [
     ("/facts", FACTS),
     ("/facts/abandoned-data", &[("held", "items")]),
     ("/facts/backup", &[("tree", "archive")]),
     ("/facts/command-result", &[("place", "action_index")]),
+    ("/facts/entry-comparison", &[("by_leader", "by_voter")]),
     (
         "/facts/previous-release/content",
         &[("claims", "pvcs"), ("node_id", "has_node_id")],
@@ -143,6 +144,21 @@ pub(crate) fn translate_record(record: &mut Value, has_data: bool) {
     }
 }
 
+/// Translates `local.json`, which describes the servers of a rehearsal.
+pub(crate) fn translate_topology(topology: &mut Value) {
+    let history = topology.get_mut("history").and_then(Value::as_array_mut);
+    for applied in history
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_object_mut)
+    {
+        rename(applied, &[("flip", "switch")]);
+        if let Some(Value::Object(switch)) = applied.get_mut("switch") {
+            rename(switch, &[("apart", "isolated")]);
+        }
+    }
+}
+
 /// Returns a runbook with today's names, each on its line; `None` if it has no earlier one.
 pub(crate) fn translate_runbook(text: &str) -> Option<String> {
     let runbook: Value = serde_saphyr::from_str(text).ok()?;
@@ -188,4 +204,27 @@ pub(crate) fn translate_runbook(text: &str) -> Option<String> {
         text.replace_range(start..end, name);
     }
     Some(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn earlier_topology_keeps_its_isolated_switch() {
+        let mut topology = json!({"history": [{"flip": null}, {"flip": {"apart": true}}]});
+        translate_topology(&mut topology);
+        let history = json!([{"switch": null}, {"switch": {"isolated": true}}]);
+        assert_eq!(topology["history"], history);
+    }
+
+    #[test]
+    fn earlier_comparison_keeps_its_counts() {
+        let mut record = json!({"record": "result", "facts": {"compared": {"by_leader": 1}}});
+        translate_record(&mut record, true);
+        assert_eq!(
+            record["facts"],
+            json!({"entry-comparison": {"by_voter": 1}})
+        );
+    }
 }

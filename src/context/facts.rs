@@ -605,7 +605,6 @@ pub struct CommandResult {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EntryComparison {
     /// Counts by voter.
-    #[serde(alias = "by_leader")]
     pub by_voter: BTreeMap<String, ParityCounts>,
     /// Number of entries of the source.
     pub entries: u64,

@@ -146,7 +146,7 @@ pub struct RaftSwitch {
     /// Raft's `performance_multiplier`.
     pub performance_multiplier: u32,
     /// Keeps clients out, and opens `sys/raw` (`raw_storage_endpoint`).
-    #[serde(default, alias = "apart", skip_serializing_if = "std::ops::Not::not")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub isolated: bool,
     /// The version of the servers afterwards; `None` keeps it. See [`ReleaseControl::can_set_version`].
     #[serde(default, skip_serializing_if = "Option::is_none")]

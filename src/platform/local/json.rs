@@ -5,6 +5,7 @@ use std::path::Path;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 use crate::files::{file_error, read_if_exists, write_private};
 use crate::platform::{Result, refused};
@@ -19,7 +20,19 @@ pub(super) fn write(path: &Path, value: &impl Serialize) -> Result<()> {
 
 /// Reads a value; `None` if the file does not exist.
 pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
-    let parsed = read_if_exists(path)?.map(|bytes| serde_json::from_slice(&bytes));
+    read_translated(path, |_| ())
+}
+
+/// Reads a value that an earlier release may have written with other names.
+pub(super) fn read_translated<T: DeserializeOwned>(
+    path: &Path,
+    translate: fn(&mut Value),
+) -> Result<Option<T>> {
+    let parsed = read_if_exists(path)?.map(|bytes| {
+        let mut value = serde_json::from_slice(&bytes)?;
+        translate(&mut value);
+        serde_json::from_value(value)
+    });
     parsed.transpose().map_err(|error| {
         let path = path.display();
         refused!("cannot read {path}: it is damaged or from another version of baoctl: {error}")

@@ -58,7 +58,6 @@ impl Member {
 pub(super) struct Applied {
     pub storage: StorageKind,
     /// The switch to Raft; `None` on the first storage.
-    #[serde(alias = "flip")]
     pub switch: Option<RaftSwitch>,
     /// True with `disable_standby_reads`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -129,7 +128,9 @@ impl Topology {
     /// Reads the file of a work directory.
     pub fn load(work_dir: &Path) -> Result<Self> {
         let path = work_dir.join(FILE);
-        let Some(mut topology) = json::read::<Self>(&path)? else {
+        let Some(mut topology) =
+            json::read_translated::<Self>(&path, crate::earlier::translate_topology)?
+        else {
             let work_dir = work_dir.display();
             bail!(
                 "{work_dir} has no {FILE}, so it is not the work directory of local servers; create one with \
