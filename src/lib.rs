@@ -3,8 +3,8 @@
 //! Each layer imports only layers below it (a test holds that):
 //!
 //! ```text
-//! cli  session  attach  report  ui  engine  operation  runbook  action  check  context
-//! gitops  platform  bao  storage  journal  event  program  files  earlier  model
+//! cli  session  attach  report  ui  rollback  plan  operation  runbook  action  engine  contract
+//! check  context  gitops  platform  bao  storage  journal  event  program  files  earlier  model
 //! ```
 //!
 //! See `docs/architecture.md` for what each may know.
@@ -15,6 +15,7 @@ pub mod bao;
 pub mod check;
 pub mod cli;
 pub mod context;
+pub mod contract;
 mod earlier;
 pub mod engine;
 pub mod event;
@@ -23,9 +24,11 @@ pub mod gitops;
 pub mod journal;
 pub mod model;
 mod operation;
+pub mod plan;
 pub mod platform;
 mod program;
 pub mod report;
+mod rollback;
 pub mod runbook;
 pub mod session;
 pub mod storage;

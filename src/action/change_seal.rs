@@ -8,9 +8,8 @@ use super::support::run_files::BACKUP_SNAPSHOT;
 use super::support::settings::{
     apply_change, describe_change, describe_restarts, has_change, read_seal_of_data,
 };
-use crate::platform::ServerChange;
 use crate::platform::config::SHAMIR;
-use crate::platform::{NewSeal, SealStage};
+use crate::platform::{NewSeal, SealStage, ServerChange};
 use crate::storage::barrier::SHAMIR_KEY;
 
 /// See [`super::ActionSpec::AddSeal`] and [`super::ActionSpec::SettleSeal`].

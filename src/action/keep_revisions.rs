@@ -16,7 +16,7 @@ pub(crate) struct RemoveKept;
 
 impl KeepRevisions {
     /// True if the rollback of the run needs a revision that `helm` may remove.
-    pub(crate) fn applies(ctx: &Context) -> bool {
+    pub(crate) fn is_needed(ctx: &Context) -> bool {
         find_pruned_revision(ctx).is_some()
     }
 }

@@ -8,64 +8,24 @@ use std::time::Duration;
 
 #[allow(clippy::wildcard_imports, reason = "the table names every action")]
 use super::*;
-use super::{Action, ActionSpec};
+use crate::contract::{ActionKind, Property, UndoRole};
 use crate::model::{Impact, StorageKind};
 use crate::platform::SealStage;
 
-/// A property that some kinds of action have.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Property {
-    /// A runbook has at most one: a second has nothing left to do, or does harm.
-    Single,
-    /// No rewind may repeat it: a rollback returns to what it found the first time.
-    NoRewind,
-    /// A single voter does not need it.
-    ForFollowers,
-    /// It leaves server and release as they were, despite its impact.
-    Harmless,
-    /// It finds problems that `baoctl check` does not.
-    Unchecked,
-    /// It finds out what the run has to do. If it fails, a new run follows, with other flags.
-    Diagnosis,
+/// Lists the kinds of action that have a property.
+pub(crate) fn list_kinds_with(property: Property) -> impl Iterator<Item = &'static str> {
+    let found = KINDS.iter().filter(move |it| it.has(property));
+    found.map(|it| it.name)
 }
 
-impl Property {
-    /// Lists the kinds of action that have the property.
-    pub(crate) fn list_kinds(self) -> impl Iterator<Item = &'static str> {
-        let found = KINDS.iter().filter(move |it| it.has(self));
-        found.map(|it| it.name)
-    }
-
-    /// True if this kind of action has the property.
-    pub(crate) fn is_of(self, kind: &str) -> bool {
-        self.list_kinds().any(|it| it == kind)
-    }
+/// True if this kind of action has the property.
+pub(crate) fn has_property(kind: &str, property: Property) -> bool {
+    list_kinds_with(property).any(|it| it == kind)
 }
 
-/// The role of an undo. It decides how a rollback continues after a failure.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum UndoRole {
-    /// It relies on the undos before it, and later ones rely on it.
-    Ordered,
-    /// It is ordered, and lets the source serve.
-    OpensSource,
-    /// A program of the runbook, whose effect is unknown.
-    Foreign,
-    /// It removes something that no server needs.
-    Leftover,
-}
-
-impl UndoRole {
-    /// Returns the role of a kind of action. One that no runbook can name is ordered.
-    pub(crate) fn of(kind: &str) -> Self {
-        let found = KINDS.iter().find(|it| it.name == kind);
-        found.map_or(Self::Ordered, |it| it.undo)
-    }
-
-    /// True if it counts as undone only after the ordered undos before it.
-    pub(crate) const fn is_ordered(self) -> bool {
-        matches!(self, Self::Ordered | Self::OpensSource)
-    }
+/// True if a runbook can name this kind of action.
+pub(crate) fn is_kind(name: &str) -> bool {
+    KINDS.iter().any(|it| it.name == name)
 }
 
 /// A rule of an action about others: their names, with `or` between alternatives, and the reason.
@@ -81,22 +41,7 @@ pub(crate) enum Rule {
     SafeData(&'static str, &'static str),
 }
 
-/// A row of the table.
-pub(super) struct ActionKind {
-    name: &'static str,
-    pub(super) impact: Impact,
-    undo: UndoRole,
-    /// One bit for each [`Property`].
-    properties: u32,
-}
-
-impl ActionKind {
-    pub(super) const fn has(&self, property: Property) -> bool {
-        self.properties & (1 << property as u32) != 0
-    }
-}
-
-pub(super) const fn find_row(name: &str) -> &'static ActionKind {
+const fn find_row(name: &str) -> &'static ActionKind {
     let mut at = 0;
     while !KINDS[at].name.eq_ignore_ascii_case(name) {
         at += 1;
@@ -114,7 +59,7 @@ macro_rules! kinds {
             name: $name,
             impact: Impact::$impact,
             undo: UndoRole::$undo,
-            properties: 0 $(| (1 << Property::$property as u32))*,
+            properties: &[$(Property::$property),*],
         }),*];
 
         impl ActionSpec {
@@ -179,7 +124,7 @@ kinds! { |voters|
         Prerequisite("preflight", "the followers' nodes must be checked first"),
         Deadline("seal-source", "closed ports would be found only in the outage");
 
-    SuspendAutomation {}: "suspend-automation", Change, Ordered, [Single, NoRewind]
+    SuspendAutomation {}: "suspend-automation", Change, Ordered, [Single, NoRewind, LeadsToOutage]
         => suspend_automation::SuspendAutomation,
         FollowUp("resume-automation", "Jobs of the release would stay suspended");
 
@@ -215,7 +160,7 @@ kinds! { |voters|
         Prerequisite("stash-unseal-key", "a hook could give its key to the new cluster"),
         Deadline("seal-source", "the source's data would be copied beside its server");
 
-    SealSource {}: "seal-source", Outage, OpensSource, [NoRewind] => seal_source::SealSource,
+    SealSource {}: "seal-source", Outage, OpensSource, [NoRewind, LeadsToOutage] => seal_source::SealSource,
         Prerequisite("back-up", "the outage must not start without a backup"),
         Prerequisite("trial-restore", "the keys must be tested before the outage"),
         Prerequisite("preview-switch", "the switch must be tried before the outage"),
@@ -370,7 +315,7 @@ kinds! { |voters|
     VerifyBackups {}: "verify-backups", Change, Ordered, [] => run_backup_jobs::VerifyBackups,
         Prerequisite("run-backup-jobs", "there is no snapshot before that");
 
-    CheckGuardRails {}: "check-guard-rails", Read, Ordered, []
+    CheckGuardRails {}: "check-guard-rails", Read, Ordered, [AnswersForAddresses]
         => check_guard_rails::CheckGuardRails,
         Prerequisite("resume-automation", "it reports Jobs that are still suspended");
 
@@ -381,7 +326,7 @@ kinds! { |voters|
         Prerequisite("list-clients", "it compares the clients with those before the outage"),
         Prerequisite("compare-entries", "clients would get data that is not compared");
 
-    WriteRepository {}: "write-repository", Change, Leftover, []
+    WriteRepository {}: "write-repository", Change, Leftover, [Commits]
         => write_repository::WriteRepository,
         Prerequisite("restore or operator-migrate or write-store or store-keys or add-members or roll-members: {to: all} or activate-keys",
             "a merge would start an empty cluster");
@@ -456,7 +401,7 @@ kinds! { |voters|
     RecoverQuorum {}: "recover-quorum", Outage, Ordered, [] => repair::Repair::Recover,
         Prerequisite("save-stores", "it needs the saved store");
 
-    RejoinMembers {}: "rejoin-members", Change, Ordered, [] => repair::Repair::Rejoin,
+    RejoinMembers {}: "rejoin-members", Change, Ordered, [AnswersForAddresses] => repair::Repair::Rejoin,
         Prerequisite("recover-quorum", "members need a leader to join");
 
     PlanOverwrite {}: crate::context::PLAN_OVERWRITE, Change, Leftover, [Single, Harmless, Diagnosis]
@@ -497,8 +442,16 @@ impl ActionSpec {
         }
     }
 
+    /// Returns its kind, with the impact that its parameters declare.
+    pub(crate) const fn to_kind(&self) -> ActionKind {
+        ActionKind {
+            impact: self.impact(),
+            ..*self.row()
+        }
+    }
+
     /// True if the action is about followers only: a single voter does not need it.
-    pub const fn needs_followers(&self) -> bool {
+    pub fn needs_followers(&self) -> bool {
         match self {
             Self::Unseal { members, .. } => matches!(members, Members::Followers),
             _ => self.row().has(Property::ForFollowers),
@@ -513,10 +466,10 @@ mod tests {
     #[test]
     fn failed_undo_of_a_trial_does_not_stop_a_rollback() {
         for kind in ["trial-restore", "trial-store", "try-change"] {
-            assert!(Property::Harmless.is_of(kind), "{kind}");
+            assert!(has_property(kind, Property::Harmless), "{kind}");
         }
-        for kind in Property::Harmless.list_kinds() {
-            assert_eq!(UndoRole::of(kind), UndoRole::Leftover, "{kind}");
+        for kind in list_kinds_with(Property::Harmless) {
+            assert_eq!(find_row(kind).undo, UndoRole::Leftover, "{kind}");
         }
     }
 

@@ -13,7 +13,6 @@ mod command;
 mod compare_configuration;
 mod compare_entries;
 mod compare_members;
-mod contract;
 mod copy_sealed_data;
 mod delete_temporary_keys;
 mod end_token;
@@ -67,14 +66,13 @@ mod write_repository;
 mod write_store;
 
 pub(crate) use self::repair::unseal_members;
-pub(crate) use contract::Action;
-pub use contract::{Evidence, Observation, Outcome};
+use crate::contract::{Action, Evidence, Observation, Outcome};
 pub(crate) use delete_temporary_keys::DeleteRetiredKeys;
 pub(crate) use end_token::EndToken;
 pub(crate) use follow_schedule::FollowSchedule;
 pub(crate) use keep_revisions::{KEEP_REVISIONS, KeepRevisions, RemoveKept};
 pub(crate) use keep_writes::KeepWrites;
-pub(crate) use kinds::{Property, Rule, UndoRole};
+pub(crate) use kinds::{Rule, has_property, is_kind, list_kinds_with};
 pub(crate) use return_repository::{RETURN_REPOSITORY, ReturnRepository};
 pub use return_to_source::ReturnToSource;
 pub(crate) use schedule::{plan_commit, plan_schedule};
@@ -84,7 +82,6 @@ pub use spec::{
     ADD_MEMBERS, DeclaredImpact, JOIN_CLUSTER, Key, Members, RollTo, STOP_SOURCE, STORE_KEYS,
 };
 pub(crate) use support::backup_test::verify_backup;
-pub(crate) use support::majority::ask_all;
 pub(crate) use support::previous_release;
 pub use support::program::OUTPUT_DIRECTORY;
 pub(crate) use support::{credentials, last_writes, mounts, rollback_trial, served_store};

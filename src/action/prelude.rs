@@ -6,10 +6,22 @@ pub(super) use async_trait::async_trait;
 pub(super) use secrecy::SecretString;
 
 pub(super) use super::Action;
-pub(super) use super::contract::calls;
 pub(super) use super::{Evidence, Observation, Outcome};
 pub(super) use crate::context::*;
 pub(super) use crate::event::Level;
 pub(super) use crate::journal::{Armed, Mark};
 pub(super) use crate::model::StorageKind;
 pub(super) use crate::platform::SecretName;
+
+/// Formats the calls of a dry run, one per line; variables stand in braces.
+///
+/// After `if CONDITION =>` there are none unless it holds.
+macro_rules! calls {
+    (if $applies:expr => $($call:literal),* $(,)?) => {
+        if $applies { vec![$(format!($call)),*] } else { Vec::new() }
+    };
+    ($($call:literal),* $(,)?) => {
+        vec![$(format!($call)),*]
+    };
+}
+pub(super) use calls;

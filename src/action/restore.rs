@@ -14,7 +14,6 @@ use super::prelude::*;
 use super::support::cluster::{
     active_member, await_active_member, await_status, reset_cluster, start_members, voter_processes,
 };
-use super::support::majority::ask_all;
 use super::support::parity::exact::check_converted_snapshot;
 use super::support::release::check_automation_is_suspended;
 use super::support::run_files::{SealedCopyFiles, hash_run_file};

@@ -11,8 +11,7 @@ use super::support::rolling::{
 };
 use super::support::run_files::hash_run_file;
 use super::support::settings::{apply_change, describe_change, describe_restarts, has_change};
-use crate::platform::ServerChange;
-use crate::platform::{Release, SealStage};
+use crate::platform::{Release, SealStage, ServerChange};
 
 /// See [`super::ActionSpec::SetVersion`].
 pub struct SetVersion;

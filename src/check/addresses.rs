@@ -8,8 +8,7 @@ use itertools::Itertools;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::bao::{self, Health, Node};
-use crate::context::Context;
-use crate::context::{TestedAddresses, UsedAddresses};
+use crate::context::{Context, TestedAddresses, UsedAddresses};
 use crate::event::Event;
 use crate::model::counted;
 use crate::model::{CheckStatus, Finding};

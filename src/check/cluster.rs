@@ -12,9 +12,9 @@ use super::snapshot_file::SnapshotFile;
 use super::{Findings, describe_source, reachable, release};
 use crate::bao::{Node, SealStatus};
 use crate::context::{
-    CLUSTER_SNAPSHOT, Configuration, Keys, Problem, Remedy, Source, Survey, diagnose, token,
+    CLUSTER_SNAPSHOT, Configuration, Context, Keys, Problem, Remedy, Result, Source, Survey,
+    blocking, diagnose, observe_member_health, token,
 };
-use crate::context::{Context, Result, blocking, observe_member_health};
 use crate::files::remove_file;
 use crate::model::StorageKind;
 use crate::model::counted;

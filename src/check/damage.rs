@@ -4,8 +4,7 @@ use std::path::Path;
 
 use super::SnapshotFile;
 use super::snapshot_keys::open_keyring_of;
-use crate::context::Result;
-use crate::context::{Keys, describe_damage};
+use crate::context::{Keys, Result, describe_damage};
 use crate::storage::SnapshotReader;
 use crate::storage::barrier::contents::SnapshotContents;
 use crate::storage::barrier::{Barrier, BarrierError};

@@ -9,9 +9,9 @@ use super::completeness::{self, Inventory};
 use super::entry_sizes::LargeValues;
 use super::origin::{OLD_SEAL, Origin};
 use crate::bao::SealStatus;
-use crate::context::Remedy;
-use crate::context::{ChildNamespaces, Keys, Source, own_lock};
-use crate::context::{Context, Result, read_namespaces};
+use crate::context::{
+    ChildNamespaces, Context, Keys, Remedy, Result, Source, own_lock, read_namespaces,
+};
 use crate::model::counted;
 use crate::model::{StorageKind, parse_version};
 use crate::platform::PEBBLEDB_LOCK;

@@ -11,8 +11,9 @@ use serde_json::Value;
 use super::Findings;
 use super::origin::Origin;
 use crate::bao::{Mount, Node};
-use crate::context::Result;
-use crate::context::{Configuration, MountedPlugin, Namespaces, UNSEAL_NAMESPACE, name_all};
+use crate::context::{
+    Configuration, MountedPlugin, Namespaces, Result, UNSEAL_NAMESPACE, name_all,
+};
 use crate::model::{StorageKind, parse_version, quote};
 use crate::storage::barrier::contents::PluginUse;
 

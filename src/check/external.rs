@@ -4,8 +4,9 @@ use serde_json::json;
 
 use super::Findings;
 use crate::bao::SealStatus;
-use crate::context::{ConsulPrefix, CountedRows, ExternalStorage, Fact, Remedy, bail};
-use crate::context::{Context, Error, Result};
+use crate::context::{
+    ConsulPrefix, Context, CountedRows, Error, ExternalStorage, Fact, Remedy, Result, bail,
+};
 use crate::platform;
 use crate::platform::config::is_true;
 use crate::storage::{DigestList, SourceState};

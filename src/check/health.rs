@@ -15,10 +15,9 @@ pub(crate) use self::snapshots::judge_snapshot;
 use super::reads::{self, ObservedReads};
 use super::{Findings, other_cluster, plan_repository};
 use crate::bao::{SealStatus, read_shares};
-use crate::context::{Context, Error, Result, blocking};
 use crate::context::{
-    FOLLOW_LIMIT, Keys, MountAnswers, Namespaces, Remedy, SPARE_BYTES, START_PLUGIN, Source,
-    Survey, VolumeStores, is_set_back,
+    Context, Error, FOLLOW_LIMIT, Keys, MountAnswers, Namespaces, Remedy, Result, SPARE_BYTES,
+    START_PLUGIN, Source, Survey, VolumeStores, blocking, is_set_back,
 };
 use crate::event::{Fanout, Level};
 use crate::model::counted;

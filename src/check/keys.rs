@@ -3,8 +3,7 @@
 use super::Findings;
 use crate::bao::{self, Node, TokenDetails};
 use crate::context::token::{self, Needed};
-use crate::context::{Configuration, Keys};
-use crate::context::{Context, Error, Result, read_tables};
+use crate::context::{Configuration, Context, Error, Keys, Result, read_tables};
 use crate::model::counted;
 
 pub(super) const SHARES: &str = "keys-shares";

@@ -1,8 +1,7 @@
 //! Checks a run that needs file storage in `bao operator migrate`, which OpenBao 2.8 is to drop.
 
 use super::Findings;
-use crate::context::OtherCluster;
-use crate::context::{Context, Result};
+use crate::context::{Context, OtherCluster, Result};
 use crate::model::{StorageKind, parse_version};
 
 /// A copy tries the program before the outage, so its version alone only warns.

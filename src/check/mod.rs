@@ -67,8 +67,10 @@ pub(crate) use snapshot_keys::{KEYS_SNAPSHOT, RETIRED_KEY, SealedSums, open_keyr
 pub(crate) use snapshot_target::find_way_past_data;
 
 use crate::bao::SealStatus;
-use crate::context::{CheckGroup, CheckedCluster, Fact, JoiningServer, Remedy, Snapshot, Source};
-use crate::context::{Context, Error, Result};
+use crate::context::{
+    CheckGroup, CheckedCluster, Context, Error, Fact, JoiningServer, Remedy, Result, Snapshot,
+    Source,
+};
 use crate::event::{Event, Observer};
 use crate::model::{CheckStatus, Finding, StorageKind};
 use crate::platform::{self, RaftSwitch, Volume};

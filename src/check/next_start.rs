@@ -2,8 +2,7 @@
 
 use super::Findings;
 use crate::bao::Node;
-use crate::context::{Context, Result};
-use crate::context::{Keys, Request};
+use crate::context::{Context, Keys, Request, Result};
 use crate::platform::SealStage;
 
 /// Refuses a `seal` stanza that was added since the server started. Other checks would believe it.

@@ -3,8 +3,7 @@
 use super::unused_stores::{OTHER_STORE, ask};
 use super::{Findings, stopped_server};
 use crate::bao::SealStatus;
-use crate::context::{Context, Result};
-use crate::context::{HandCopy, LeftBehind, OtherCluster, Survey, own_lock};
+use crate::context::{Context, HandCopy, LeftBehind, OtherCluster, Result, Survey, own_lock};
 use crate::model::StorageKind;
 
 pub(super) const LEFT_BEHIND: &str = "data-left-behind";

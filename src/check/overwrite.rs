@@ -4,8 +4,7 @@ use super::snapshot::{
     UNSEALED_SUMS, check_cluster, check_namespaces, check_seal, check_sealed_sums, check_version,
 };
 use super::{Findings, SnapshotFile};
-use crate::context::{CheckedContents, Diagnosis, Keys};
-use crate::context::{Context, Result};
+use crate::context::{CheckedContents, Context, Diagnosis, Keys, Result};
 use crate::storage::barrier::Barrier;
 
 /// Makes the checks of a restore. Also returns true if the snapshot's audit devices fit the release.

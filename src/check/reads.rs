@@ -1,8 +1,7 @@
 //! Says if clients read their own writes, as they did on a single server.
 
 use super::Findings;
-use crate::context::{ADD_MEMBERS, JOIN_CLUSTER};
-use crate::context::{Context, Result};
+use crate::context::{ADD_MEMBERS, Context, JOIN_CLUSTER, Result};
 use crate::platform::standbys::{
     ConsistentReads, DROPPED, ONE_FILE, drops_setting, forwards_reads, predates_standby_reads,
 };

@@ -1,9 +1,7 @@
 //! Checks of the release's configuration, and for leftovers of earlier runs.
 
 use super::Findings;
-use crate::context::OtherCluster;
-use crate::context::{Context, Result};
-use crate::context::{Remedy, own_lock};
+use crate::context::{Context, OtherCluster, Remedy, Result, own_lock};
 use crate::model::StorageKind;
 use crate::model::counted;
 use crate::platform::{RaftSwitch, Release, SecretName};

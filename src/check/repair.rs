@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use super::{Findings, keys, release};
-use crate::context::{Context, Error, Result};
 use crate::context::{
-    Cure, Keys, KnownBackup, Problem, ProcessState, Remedy, Situation, Source, Survey, diagnose,
-    own_lock, token,
+    Context, Cure, Error, Keys, KnownBackup, Problem, ProcessState, Remedy, Result, Situation,
+    Source, Survey, diagnose, own_lock, token,
 };
 use crate::event::Level;
 use crate::model::{Invocation, StorageKind, parse_version};

@@ -3,8 +3,10 @@
 use serde_json::Value;
 
 use super::Findings;
-use crate::context::{Context, Error, Result, blocking};
-use crate::context::{FormerShares, Request, RunArguments, Source, UNSEAL_KEY, fact, name_image};
+use crate::context::{
+    Context, Error, FormerShares, Request, Result, RunArguments, Source, UNSEAL_KEY, blocking,
+    fact, name_image,
+};
 use crate::gitops::{self, GitPlan, LiveRelease, Release, UnsealField, Update};
 use crate::journal::State;
 use crate::model::RESOLVE_HAZARD;

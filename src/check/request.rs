@@ -14,9 +14,9 @@ use super::{Findings, describe_source, reachable};
 use crate::bao::{Node, SealStatus, rotation_path};
 use crate::context::token::Needed;
 use crate::context::{
-    CheckedCluster, KeyRequest, Keys, Namespaces, Request, Source, UNSEAL_NAMESPACE, name_all,
+    CheckedCluster, Context, KeyRequest, Keys, Namespaces, Request, Result, Source,
+    UNSEAL_NAMESPACE, name_all,
 };
-use crate::context::{Context, Result};
 use crate::files::{explain_tracked, is_volatile};
 use crate::model::{StorageKind, counted, parse_version};
 use crate::platform::config::SHAMIR;

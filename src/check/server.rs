@@ -11,8 +11,7 @@ use super::engines::check_engines;
 use super::keys::{TOKEN, check_keys};
 use super::{Findings, other_cluster, reachable, stopped_server};
 use crate::bao::{self, SealStatus};
-use crate::context::{Context, Result, observe_source_server};
-use crate::context::{Keys, OtherCluster, SourceServer};
+use crate::context::{Context, Keys, OtherCluster, Result, SourceServer, observe_source_server};
 use crate::model::StorageKind;
 
 /// Returns the server's status if its keys can be used. One that is sealed has to be moved as it is.

@@ -14,9 +14,9 @@ use super::snapshot_keys::{OpenSnapshot, SealedSums};
 use crate::bao::{AuditDevice, SealStatus};
 use crate::context::sealed_source::{CLUSTER, Identity, SealConfig, decode_table};
 use crate::context::{
-    CONVERTED_DIRECTORY, CheckedContents, Fact, Snapshot, SnapshotSource, Source,
+    CONVERTED_DIRECTORY, CheckedContents, Context, Error, Fact, Result, Snapshot, SnapshotSource,
+    Source, blocking,
 };
-use crate::context::{Context, Error, Result, blocking};
 use crate::model::StorageKind;
 use crate::model::counted;
 use crate::platform::{Platform, RaftSwitch, Release, Volume, find_auto_seal};

@@ -4,9 +4,9 @@ use super::completeness::warn_of_unowned;
 use super::engines::check_stored_engines;
 use super::{Findings, SnapshotFile};
 use crate::context::{
-    CheckedContents, DataOrigin, Remedy, UNSEAL_NAMESPACE, describe_damage, name_all,
+    CheckedContents, Context, DataOrigin, Remedy, Result, UNSEAL_NAMESPACE, blocking,
+    describe_damage, name_all,
 };
-use crate::context::{Context, Result, blocking};
 use crate::model::CheckStatus;
 use crate::storage::barrier::Barrier;
 use crate::storage::barrier::contents::SnapshotContents;

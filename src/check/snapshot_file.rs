@@ -6,9 +6,8 @@ use std::path::{Path, PathBuf};
 use itertools::Itertools;
 
 use super::data::EntryStatistics;
-use crate::context::Result;
-use crate::context::Snapshot;
 use crate::context::sealed_source::{AUTH_TABLES, CLUSTER, MOUNT_TABLES, SALT, SEAL};
+use crate::context::{Result, Snapshot};
 use crate::files::hash_file;
 use crate::model::{Meter, Unit};
 use crate::storage::barrier::{KEYRING, SHAMIR_KEY, UNSEAL_KEYS};

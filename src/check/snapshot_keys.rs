@@ -10,10 +10,8 @@ use std::path::Path;
 
 use super::Findings;
 use super::snapshot_file::{SEALED_SUMS, SnapshotFile};
-use crate::context::Remedy;
 use crate::context::sealed_source::{SEAL, SealConfig};
-use crate::context::{ADD_MEMBERS, JOIN_CLUSTER, Keys};
-use crate::context::{Context, Result};
+use crate::context::{ADD_MEMBERS, Context, JOIN_CLUSTER, Keys, Remedy, Result};
 use crate::model::Finding;
 use crate::storage::SnapshotReader;
 use crate::storage::barrier::{

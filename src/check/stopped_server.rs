@@ -10,10 +10,9 @@ use super::server::check_seal;
 use crate::bao::SealStatus;
 use crate::context::sealed_source::{SealConfig, SealedData, StoredToken};
 use crate::context::{
-    ChildNamespaces, Configuration, Keys, LeftBehind, NO_FILE_STORAGE, SourceServer,
-    lacks_file_storage,
+    ChildNamespaces, Configuration, Context, Error, Keys, LeftBehind, NO_FILE_STORAGE, Result,
+    SourceServer, lacks_file_storage,
 };
-use crate::context::{Context, Error, Result};
 use crate::model::{StorageKind, is_same_series, parse_version};
 use crate::platform;
 use crate::storage::SourceState;

@@ -8,8 +8,9 @@ use super::other_cluster::{self, LEFT_BEHIND};
 use super::unused_stores::{OTHER_STORE, check_before_move};
 use super::{Findings, stopped_server};
 use crate::bao::SealStatus;
-use crate::context::{Context, Error, Result};
-use crate::context::{Fact, HandCopy, LeftBehind, OtherCluster, Survey, VolumeStores};
+use crate::context::{
+    Context, Error, Fact, HandCopy, LeftBehind, OtherCluster, Result, Survey, VolumeStores,
+};
 use crate::event::Fanout;
 use crate::model::StorageKind;
 use crate::platform::{self, Stores};

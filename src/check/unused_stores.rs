@@ -1,8 +1,7 @@
 //! Names the stores on a volume that no server uses, and compares a data directory with its copy.
 
 use super::Findings;
-use crate::context::{Context, Error, Result};
-use crate::context::{HandCopy, LOSE_WRITES_OF, Remedy, VolumeStores};
+use crate::context::{Context, Error, HandCopy, LOSE_WRITES_OF, Remedy, Result, VolumeStores};
 use crate::model::StorageKind;
 use crate::platform::{self, FoundStore};
 use crate::storage::data_dir::STORES;

@@ -11,7 +11,7 @@ use super::keys::KeysArgs;
 use super::reads::WantedCluster;
 use crate::attach::{self, Host, Viewer};
 use crate::context::{JOIN_CLUSTER, RepositorySource, RunArguments, SnapshotSource, Source};
-use crate::engine::{ExecutionPlan, StepRange, fact};
+use crate::engine::{StepRange, fact};
 use crate::gitops;
 use crate::operation::RunKind;
 use crate::operation::choose_route;
@@ -177,7 +177,7 @@ impl RunbookArgs {
 
     /// Returns the cluster that this runbook makes with these flags.
     pub(super) fn describe_cluster(&self, loaded: &Loaded) -> WantedCluster {
-        let plan = ExecutionPlan::new(&loaded.runbook);
+        let plan = crate::plan::of_runbook(&loaded.runbook);
         WantedCluster {
             members: loaded.runbook.replicas,
             joins: plan.has(JOIN_CLUSTER),

@@ -8,7 +8,6 @@ use super::args::OutputArgs;
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
 use crate::attach::{self, Ended};
-use crate::engine::ExecutionPlan;
 use crate::journal;
 use crate::runbook::Loaded;
 use crate::session::{CommandError, Exit, JOURNAL, OrExit, Result, describe_changes};
@@ -47,7 +46,7 @@ fn describe_last_run(run_dir: &Path) -> Option<String> {
         Some(_) => "finished",
         None => "stopped before its end",
     };
-    let changes = describe_changes(&ExecutionPlan::new(&runbook), Some(&state));
+    let changes = describe_changes(&crate::plan::of_runbook(&runbook), Some(&state));
     Some(format!(
         "no run is active. The last one has {end}; {changes}"
     ))

@@ -7,9 +7,8 @@ use super::keys::KeysArgs;
 use super::reads::{choose_reads, keep_reads};
 use super::target::TargetArgs;
 use crate::check::{AddressTest, HealthCheck};
-use crate::context::Context;
-use crate::context::{DataOrigin, Keys, RunArguments};
-use crate::engine::{ExecutionPlan, StepRange};
+use crate::context::{Context, DataOrigin, Keys, RunArguments};
+use crate::engine::StepRange;
 use crate::event::{Event, Fanout, Level};
 use crate::journal::Armed;
 use crate::model::{CheckStatus, Finding, Mode};
@@ -120,7 +119,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     if let Some(origin) = Keys::find_token_origin(&ctx).await {
         ctx.note(Level::Info, format!("uses the token of {origin}"));
     }
-    let plan = ExecutionPlan::new(&session.runbook.runbook);
+    let plan = crate::plan::of_runbook(&session.runbook.runbook);
     let failed = |error| describe_error(&session.target, error);
     let (mut checked, _) = check::run_preflight(&ctx).await.map_err(failed)?;
     for action in plan.steps.iter().flat_map(|step| &step.actions) {

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
-use crate::engine::RollbackVerdict;
 use crate::operation;
+use crate::rollback::RollbackVerdict;
 use crate::session::{Chain, ChainRun, Exit, Purpose, Result, RollbackObstacle, RunOptions};
 use crate::ui;
 

@@ -9,7 +9,6 @@ use super::history::describe_run;
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
 use crate::context::check_facts;
-use crate::engine::ExecutionPlan;
 use crate::session::{Exit, OrExit, Result, load_recorded};
 use crate::{journal, report, ui};
 
@@ -45,7 +44,7 @@ pub(super) fn run(mut args: Args) -> Result<Exit> {
     let has_finished = run.is_some_and(|it| it.status() == "finished");
     let runbook = state.runbook().filter(|_| has_finished);
     let runbook = runbook.map(load_recorded).transpose()?;
-    let plan = runbook.map(|it| ExecutionPlan::new(&it.runbook));
+    let plan = runbook.map(|it| crate::plan::of_runbook(&it.runbook));
     let summary = plan.map(|it| report::summarize(&it, &state, journal, BTreeMap::new()));
     let run = run.map(|it| describe_run(&chain, it, None));
     ui::print_json(&json!({"version": 1, "run": run, "summary": summary, "markdown": report}));

@@ -13,7 +13,7 @@ use crate::context::{
     Diagnosis, NO_FILE_STORAGE, Remedy, SealedSource, Source, Survey, VolumeStores, check_facts,
     diagnose, is_set_back, lacks_file_storage,
 };
-use crate::engine::{ExecutionPlan, fact};
+use crate::engine::fact;
 use crate::journal::{self, State};
 use crate::model::{Mode, StorageKind};
 use crate::platform::standbys::{drops_setting, forwards_reads};
@@ -287,7 +287,7 @@ fn describe_progress(target: &OpenTarget, status: &Status, state: &State) -> Vec
     let Some(loaded) = state.runbook().and_then(|text| Loaded::recorded(text).ok()) else {
         return Vec::new();
     };
-    let plan = ExecutionPlan::new(&loaded.runbook);
+    let plan = crate::plan::of_runbook(&loaded.runbook);
     let changes = if is_stopped_rehearsal(state, members, target.platform.run_dir()) {
         let again = target.command("rehearse --keep");
         vec![format!(
@@ -534,7 +534,7 @@ mod tests {
     fn sealed_server_after_a_migration_leads_to_its_unseal() {
         let records = [Mark::OutageStarted, Mark::OutageEnded].map(|mark| Record::Mark { mark });
         let state = run_with(Mode::Live, &records);
-        let plan = ExecutionPlan::new(&Loaded::named("migrate-raft").unwrap().runbook);
+        let plan = crate::plan::of_runbook(&Loaded::named("migrate-raft").unwrap().runbook);
         let describe = |hint: Option<&str>| {
             let member = MemberStatus {
                 unseal_hint: hint.map(str::to_owned),

@@ -13,9 +13,8 @@ use super::args::parse_duration;
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
 use crate::action::copy_live_data;
-use crate::context::Context;
-use crate::context::{self, Timings, TrialResult};
-use crate::engine::{ExecutionPlan, fact};
+use crate::context::{self, Context, Timings, TrialResult};
+use crate::engine::fact;
 use crate::files::file_error;
 use crate::journal::State;
 use crate::model::{Mode, StorageKind};
@@ -159,7 +158,7 @@ async fn measure(target: &OpenTarget, ctx: &Context, runbook: &Loaded) -> contex
     let archive = backup.archive.clone();
     let since = context::blocking(move || compare_with_last(&archive)).await?;
     let state = target.state();
-    let plan = ExecutionPlan::new(&runbook.runbook).fit_to(ctx);
+    let plan = crate::plan::of_runbook(&runbook.runbook).fit_to(ctx);
     let copied = backup.timings;
     // The server's times hold for any runbook.
     let estimate = state.as_ref().and_then(fact).and_then(|measured: Timings| {

@@ -3,8 +3,9 @@
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::{Context, Result};
-use super::{EntryComparison, Fact, Keys, MatchingConfiguration, Source, TrialResult, fact};
+use super::{
+    Context, EntryComparison, Fact, Keys, MatchingConfiguration, Result, Source, TrialResult, fact,
+};
 use crate::journal::State;
 use crate::platform::config::SHAMIR;
 use crate::platform::find_auto_seal;

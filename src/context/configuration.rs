@@ -8,8 +8,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::namespaces::is_of_sealed_namespace;
-use super::{Configuration, Namespace, ensure};
-use super::{Error, Result};
+use super::{Configuration, Error, Namespace, Result, ensure};
 use crate::bao::Node;
 
 /// Reads the configuration of the root namespace.

@@ -2,8 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Context;
-use super::{UNSEAL_NAMESPACE, describe_damage, name_all};
+use super::{Context, UNSEAL_NAMESPACE, describe_damage, name_all};
 use crate::storage::barrier::offline::EntryEdits;
 
 /// A snapshot whose entries were decrypted.

@@ -2,8 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Context, Result};
-use super::{Keys, SealedCopy, Source, ensure, fact};
+use super::{Context, Keys, Result, SealedCopy, Source, ensure, fact};
 use crate::journal::State;
 use crate::model::counted;
 use crate::model::quote;

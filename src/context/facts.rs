@@ -11,12 +11,11 @@ use super::addresses::{TestedAddresses, UsedAddresses};
 use super::external::{ConsulPrefix, CountedRows, ExternalStorage, PostgresTable, StorageLock};
 use super::{
     Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, CheckedContents, ChosenStore,
-    Diagnosis, EndedToken, FollowedSchedule, FormerImage, FormerShares, GivenUpFiles, LeaderGap,
-    LeftBehind, MadeToken, NewShares, OverwritePlan, RecoveredIndex, RestartFindings,
-    RetiredShares, ReturnPoint, RolledMembers, ScheduleBranch, ScheduleTask, SilentMounts, Timings,
-    TriedChange, TriedSchedule, VerifiedKeys,
+    Diagnosis, EndedToken, Error, FollowedSchedule, FormerImage, FormerShares, GivenUpFiles,
+    LeaderGap, LeftBehind, MadeToken, NewShares, OverwritePlan, RecoveredIndex, RestartFindings,
+    Result, RetiredShares, ReturnPoint, RolledMembers, ScheduleBranch, ScheduleTask, SilentMounts,
+    Timings, TriedChange, TriedSchedule, VerifiedKeys,
 };
-use super::{Error, Result};
 use crate::bao::{AuditDevice, Mount};
 use crate::journal::State;
 use crate::model::{Finding, ParityCounts, StorageKind};

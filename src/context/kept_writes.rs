@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::Context;
-use super::{AutoSeal, Fact};
+use super::{AutoSeal, Context, Fact};
 use crate::platform::config::SHAMIR;
 
 /// The mode of such a rollback.

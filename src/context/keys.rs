@@ -6,8 +6,7 @@ use std::path::Path;
 use secrecy::ExposeSecret;
 use sha2::{Digest, Sha256};
 
-use super::{Context, Error, Result};
-use super::{KeysFingerprint, Remedy};
+use super::{Context, Error, KeysFingerprint, Remedy, Result};
 pub use crate::bao::{Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_shares};
 use crate::platform::{SecretData, SecretName};
 

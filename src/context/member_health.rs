@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use secrecy::SecretString;
 
-use super::Readiness;
-use super::{Context, Error, Result};
+use super::{Context, Error, Readiness, Result};
 use crate::bao::Node;
 
 /// Time for a new leader to learn who is up. Until then it calls all others unhealthy.

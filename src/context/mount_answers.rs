@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use secrecy::SecretString;
 
-use super::Result;
-use super::{MountedPlugin, Namespaces};
+use super::{MountedPlugin, Namespaces, Result};
 use crate::bao::{self, Node};
 
 /// The cure of a mount that does not answer.

@@ -1,7 +1,6 @@
 //! What the operation of a run tells its actions and checks.
 
-use super::Context;
-use super::Source;
+use super::{Context, Source};
 use crate::model::StorageKind;
 
 /// The place that the data of a run comes from.

@@ -5,8 +5,7 @@ use std::time::Duration;
 use itertools::Itertools;
 use tokio::time::{sleep, timeout};
 
-use super::{Context, Result};
-use super::{UsedAddresses, ensure};
+use super::{Context, Result, UsedAddresses, ensure};
 use crate::event::Level;
 use crate::journal::Mark;
 use crate::platform::AddressRole;

@@ -8,8 +8,7 @@ use itertools::Itertools;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::{Context, Error, Result};
-use super::{KnownBackup, Problem, Remedy, RunArguments, bail, ensure};
+use super::{Context, Error, KnownBackup, Problem, Remedy, Result, RunArguments, bail, ensure};
 use crate::model::{counted, quote};
 use crate::storage::StoreLabel;
 

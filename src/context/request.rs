@@ -5,12 +5,13 @@ use std::path::{Path, PathBuf};
 use secrecy::SecretString;
 use serde::{Deserialize, Serialize};
 
-use super::{Context, Error, Result};
-use super::{Keys, ROOT_TOKEN, RunArguments, Snapshot, Source, decode_share, fact, read_shares};
+use super::{
+    Context, Error, Keys, ROOT_TOKEN, Result, RunArguments, Snapshot, Source, decode_share, fact,
+    read_shares,
+};
 use crate::journal::State;
 use crate::model::quote;
-use crate::platform::ServerChange;
-use crate::platform::{NewSeal, SealStage, SecretName};
+use crate::platform::{NewSeal, SealStage, SecretName, ServerChange};
 
 /// The arguments of the command that started such a run. The journal records them: none is secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -16,9 +16,9 @@ use super::facts::decode_fact;
 use super::kept_writes::KeptWrites;
 use super::keys::Keys;
 use super::{
-    CheckGroup, ClusterAddress, DataOrigin, Fact, Interrupt, OtherCluster, RunArguments, Source,
+    CheckGroup, ClusterAddress, DataOrigin, Error, Fact, Interrupt, OtherCluster, Result,
+    RunArguments, Source,
 };
-use super::{Error, Result};
 use crate::bao::Node;
 use crate::event::{Event, Level, Observer};
 use crate::journal::{ActionState, Mark, State};

@@ -13,8 +13,7 @@ use serde::de::DeserializeOwned;
 use zeroize::Zeroizing;
 
 use super::configuration::NamespaceRow;
-use super::{Configuration, Keys, Namespace};
-use super::{Context, Error, Result};
+use super::{Configuration, Context, Error, Keys, Namespace, Result};
 use crate::bao::Mount;
 use crate::platform::config::SHAMIR;
 use crate::storage::barrier::{Barrier, BarrierError, KEYRING, UNSEAL_KEYS};

@@ -14,8 +14,7 @@ pub(crate) use self::breakage::Breakage;
 pub(crate) use self::fault::{Cure, Fault, Problem, SPARE_BYTES};
 use self::kept_cluster::{KeptCluster, has_data};
 use super::survey::{MemberSurvey, ProcessState, Survey};
-use super::{Error, Result};
-use super::{Remedy, format_gone};
+use super::{Error, Remedy, Result, format_gone};
 use crate::model::quote;
 
 /// What a survey means.

@@ -2,8 +2,7 @@
 
 use std::time::Duration;
 
-use super::Readiness;
-use super::{Context, Error, Result};
+use super::{Context, Error, Readiness, Result};
 use crate::bao::SealStatus;
 use crate::platform::Platform;
 

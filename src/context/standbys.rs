@@ -4,8 +4,7 @@ use std::path::Path;
 
 use secrecy::SecretString;
 
-use super::{Context, Result};
-use super::{Keys, bail};
+use super::{Context, Keys, Result, bail};
 use crate::bao::{self, Node};
 use crate::files::file_error;
 use crate::platform::standbys::{forwards_reads, predates_standby_reads};

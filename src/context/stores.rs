@@ -4,8 +4,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Context, Result};
-use super::{Source, fact};
+use super::{Context, Result, Source, fact};
 use crate::journal::State;
 use crate::model::StorageKind;
 use crate::platform::{FoundStore, Platform};

@@ -2,13 +2,11 @@
 
 use super::execution_plan::StepAction;
 use super::{Engine, Error, Result};
-use crate::action::Evidence;
 use crate::check::{AddressTest, test_addresses};
-use crate::context::Context;
-use crate::context::{self, Fact, TestedAddresses, UsedAddresses};
+use crate::context::{self, Context, Fact, TestedAddresses, UsedAddresses};
+use crate::contract::{Evidence, Property, Service};
 use crate::journal::Record;
 use crate::model::Finding;
-use crate::operation::Service;
 
 impl Engine<'_> {
     /// Records the end of the run. Clients whose address leads nowhere keep a migration or a repair from ending.
@@ -19,7 +17,7 @@ impl Engine<'_> {
         }
         let tested = test_recorded(&self.observing_context()).await;
         let mut all = self.plan.actions();
-        let guard = all.find(|it| ["check-guard-rails", "rejoin-members"].contains(&it.kind));
+        let guard = all.find(|it| it.details.has(Property::AnswersForAddresses));
         if let Some((failed, guard)) = tested.find_failure().zip(guard) {
             return Err(refuse(
                 guard,
@@ -57,9 +55,9 @@ impl Engine<'_> {
         used.add_current(&ctx).await
     }
 
-    /// Records the end of a rollback.
-    pub(super) async fn finish_rollback(&self) -> Result<()> {
-        Box::pin(self.follow_schedule()).await?;
+    /// Runs the actions that end a rollback, and records its end.
+    pub(crate) async fn finish_rollback(&self) -> Result<()> {
+        Box::pin(self.close_rollback(false)).await?;
         let ctx = self.observing_context().of_source();
         let tested = match self.plan.operation().service_before(&ctx.state) {
             // The result says that no server runs.

@@ -10,9 +10,8 @@ use super::execution_plan::StepAction;
 use super::replicate::IntentKind;
 use super::run::{Engine, StepOutcome};
 use super::{Error, Result};
-use crate::action::{Evidence, Observation, Outcome, new_cluster};
-use crate::context::Context;
-use crate::context::{self, Readiness};
+use crate::context::{self, Context, Readiness};
+use crate::contract::{Evidence, Observation, Outcome};
 use crate::event::Event;
 use crate::journal::{Phase, Record};
 use crate::model::{ActionStatus, Impact};
@@ -167,7 +166,13 @@ impl Engine<'_> {
         let is_cutover = action.inner.serves_clients_in(ctx)
             && self.state().phase() == Phase::Cutover
             && self.context(action).earlier_intents() > ctx.earlier_intents();
-        if is_cutover && new_cluster::has_stayed_sealed(ctx).await.unwrap_or(false) {
+        if is_cutover
+            && self
+                .safeguards
+                .has_stayed_sealed(ctx)
+                .await
+                .unwrap_or(false)
+        {
             let why = "all members stayed sealed, so no client was served";
             self.record(action.refused(why.to_owned()))?;
         }

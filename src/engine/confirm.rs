@@ -3,14 +3,11 @@
 use super::consent::{list_all_warnings, list_fitting_warnings};
 use super::error::{ANSWER_LIMIT, HOPELESS_LIMIT};
 use super::execution_plan::{Step, StepAction};
-use super::fact;
 use super::max_outage::{check_estimate, estimate_next_outage, estimate_time_to_serve};
 use super::run::Engine;
-use super::{Error, Result};
-use crate::action::credentials::warn_of_outage;
-use crate::context::CTRL_C;
-use crate::context::Context;
-use crate::context::{Checks, Source};
+use super::{Error, Result, fact};
+use crate::context::{CTRL_C, Checks, Context, Fact, Source};
+use crate::contract::Property;
 use crate::event::{Answer, ApprovedBy, Confirmation, Question};
 use crate::journal::{self, Record, State};
 use crate::model::Impact;
@@ -77,10 +74,13 @@ impl Engine<'_> {
         if asks_consent && !state.is_in_outage() {
             if has_outage {
                 let seconds = time_to_serve.map(|it| it.seconds);
-                consequences.extend(warn_of_outage(&self.context(&step.actions[0]), seconds).await);
+                let ctx = self.context(&step.actions[0]);
+                consequences.extend(self.safeguards.warn_of_outage(&ctx, seconds).await);
             }
             // The plan at a terminal has said that.
-            let faster = crate::operation::faster_runbook(&self.plan.name)
+            let faster = self
+                .safeguards
+                .find_faster_runbook(&self.plan.name)
                 .filter(|_| !is_down && !is_attended);
             consequences.extend(
                 faster.map(|it| format!("a run with `--runbook {it}` has a shorter outage")),
@@ -116,7 +116,7 @@ impl Engine<'_> {
         consequences.extend(header.and_then(|it| it.inputs.get(EARLIER_ROLLBACKS).cloned()));
         if asks_consent && !state.is_in_outage() {
             let checks = fact::<Checks>(&state).map(|it| it.0).unwrap_or_default();
-            let were_shown = !state.was_done_earlier("preflight");
+            let were_shown = !state.was_done_earlier(Checks::FROM);
             consequences.extend(if is_attended {
                 list_fitting_warnings(&checks, &consequences, were_shown)
             } else {
@@ -192,7 +192,7 @@ impl Engine<'_> {
     }
 
     /// Asks the operator. Records nothing. An error names the step; `None` is the rollback.
-    pub(super) async fn ask_operator(
+    pub(crate) async fn ask_operator(
         &self,
         question: &Question,
         step: Option<&str>,
@@ -277,7 +277,7 @@ impl Engine<'_> {
 
     /// Asks the question of the action itself, unless it was already approved.
     pub(super) async fn confirm_action(&self, action: &StepAction, ctx: &Context) -> Result<()> {
-        if ["suspend-automation", "seal-source"].contains(&action.kind) {
+        if action.details.has(Property::LeadsToOutage) {
             // `prepare-followers` may have added to the estimate since the step started.
             let state = self.state();
             check_estimate(self.plan, &state, Impact::Outage, state.max_outage())?;

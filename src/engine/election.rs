@@ -5,9 +5,7 @@
 
 use std::time::Duration;
 
-use crate::action::ask_all;
-use crate::context::Readiness;
-use crate::context::{Context, Error, Result};
+use crate::context::{Context, Error, Readiness, Result, ask_all};
 use crate::model::StorageKind;
 
 /// Tries of a call on a cluster that has a leader before each.

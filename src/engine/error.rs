@@ -238,17 +238,3 @@ impl Error {
         }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::context::Error as ActionError;
-
-    #[test]
-    fn conflict_keeps_its_remedy() {
-        let plan = crate::engine::ExecutionPlan::landing(Duration::ZERO);
-        let error =
-            plan.steps[0].actions[0].failed(ActionError::conflict(Remedy::OtherKeys, "why"));
-        assert_eq!(error.remedy(), Remedy::OtherKeys);
-    }
-}

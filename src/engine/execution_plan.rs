@@ -2,16 +2,17 @@
 
 use std::ops::RangeInclusive;
 
+use futures_util::future::BoxFuture;
+
 use super::{Error, Result};
-use crate::action::Action;
-use crate::context::Context;
-use crate::context::{self, EstimateBuilder, Remedy, Timings};
+use crate::context::{self, Context, EstimateBuilder, Remedy, Timings};
+use crate::contract::{
+    Action, ActionKind, ManualStep, Operation, Progress, Property, Service, Started,
+};
 use crate::earlier;
 use crate::event::{Confirmation, Question};
 use crate::journal::{ActionId, Record, State};
 use crate::model::{Impact, StepStatus, UNTIL_ACTION};
-use crate::operation::{self, Operation, Progress, Service, Started};
-use crate::runbook::{self, ManualStep, Runbook};
 
 /// Measured cost of each action beside its own work. `PAUSE` is in seconds, `READS` in reads of an
 /// entry.
@@ -24,6 +25,19 @@ pub struct ExecutionPlan {
     pub name: String,
     /// Its steps.
     pub steps: Vec<Step>,
+    /// The actions after the last step, in order.
+    pub(crate) after_run: Vec<ClosingAction>,
+    /// The actions whose undo follows the last undo of a rollback, in order.
+    pub(crate) after_rollback: Vec<ClosingAction>,
+    operation: &'static dyn Operation,
+}
+
+/// An action that ends a run or a rollback, if it is due by then.
+pub(crate) struct ClosingAction {
+    pub(crate) action: StepAction,
+    /// When it is due, as the rest of a sentence. `None` for always.
+    pub(crate) condition: Option<&'static str>,
+    pub(crate) is_due: Box<dyn Fn(&Context) -> BoxFuture<'_, bool> + Send + Sync>,
 }
 
 /// One step.
@@ -50,41 +64,21 @@ pub struct StepAction {
     pub kind: &'static str,
     /// Its impact.
     pub impact: Impact,
+    /// What holds for each action of its kind.
+    pub(crate) details: ActionKind,
     /// Its implementation.
     pub(crate) inner: Box<dyn Action>,
 }
 
 impl ExecutionPlan {
-    /// Creates the plan of a runbook. That of a single voter has nothing that is only for followers.
-    pub fn new(runbook: &Runbook) -> Self {
-        let voters = runbook.replicas;
-        let step = |step: &runbook::Step| {
-            let specs = &step.actions;
-            let actions = specs
-                .iter()
-                .map(|it| (it.kind(), it.impact(), it.build(voters)));
-            // The journal counts them as the runbook does.
-            let mut actions = number_actions(&step.id, actions);
-            actions.retain(|it| voters > 1 || !specs[it.index].needs_followers());
-            Step {
-                id: step.id.clone(),
-                title: step.title.clone(),
-                rollback: step.rollback.clone(),
-                manual: step.manual.clone(),
-                actions,
-            }
-        };
-        let mut steps: Vec<Step> = runbook.steps.iter().map(step).collect();
-        steps.retain(|step| !step.actions.is_empty());
-        // Once a member serves, another switch only adds members.
-        let actions = steps.iter_mut().flat_map(|step| &mut step.actions);
-        let later = actions.skip_while(|it| !it.inner.serves_clients());
-        for action in later.filter(|it| it.kind == "switch-to-raft") {
-            action.impact = Impact::Change;
-        }
+    /// Creates a plan that ends with its last step.
+    pub(crate) fn new(name: &str, steps: Vec<Step>, operation: &'static dyn Operation) -> Self {
         Self {
-            name: runbook.name.clone(),
+            name: name.to_owned(),
             steps,
+            after_run: Vec::new(),
+            after_rollback: Vec::new(),
+            operation,
         }
     }
 
@@ -145,7 +139,7 @@ impl ExecutionPlan {
 
     /// Returns what a run of the plan means.
     pub(crate) fn operation(&self) -> &'static dyn Operation {
-        operation::find(|kind| self.has(kind))
+        self.operation
     }
 
     /// Returns how far a run of the plan has come.
@@ -155,6 +149,7 @@ impl ExecutionPlan {
             (known.intents > 0).then_some(Started {
                 kind: action.kind,
                 impact: action.impact,
+                is_harmless: action.details.has(Property::Harmless),
                 is_undone: known.undone,
             })
         });
@@ -178,22 +173,6 @@ impl ExecutionPlan {
     pub fn position(&self, id: &str) -> Option<usize> {
         self.steps.iter().position(|step| step.id == id)
     }
-}
-
-/// Gives the actions of a step their positions. Each has a kind, an impact and an implementation.
-pub(super) fn number_actions(
-    step: &str,
-    actions: impl IntoIterator<Item = (&'static str, Impact, Box<dyn Action>)>,
-) -> Vec<StepAction> {
-    let actions = actions.into_iter().enumerate();
-    let number = |(index, (kind, impact, inner))| StepAction {
-        step: step.to_owned(),
-        index,
-        kind,
-        impact,
-        inner,
-    };
-    actions.map(number).collect()
 }
 
 impl Step {
@@ -221,6 +200,23 @@ impl Step {
 }
 
 impl StepAction {
+    /// Creates the action at this index of a step.
+    pub(crate) fn new(
+        step: &str,
+        index: usize,
+        details: ActionKind,
+        inner: Box<dyn Action>,
+    ) -> Self {
+        Self {
+            step: step.to_owned(),
+            index,
+            kind: details.name,
+            impact: details.impact,
+            details,
+            inner,
+        }
+    }
+
     /// True when the action has a result.
     pub fn is_done(&self, state: &State) -> bool {
         state.is_done(&self.step, self.index)
@@ -232,7 +228,7 @@ impl StepAction {
     }
 
     /// Creates the error of a failed call.
-    pub(super) fn failed(&self, source: context::Error) -> Error {
+    pub(crate) fn failed(&self, source: context::Error) -> Error {
         let (step, kind) = self.names();
         match source {
             context::Error::Conflict { why, remedy } => Error::Conflict {

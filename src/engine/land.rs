@@ -1,37 +1,15 @@
 //! The return of a migrated release to Flux or Argo CD.
 
-use std::time::Duration;
-
 use tokio::time::Instant;
 
-use super::RunOutcome;
-use super::execution_plan::{ExecutionPlan, Step, StepAction, number_actions};
+use super::execution_plan::StepAction;
 use super::replicate::IntentKind;
-use super::{Engine, Error, Result};
-use crate::action::Action;
-use crate::action::{Evidence, Observation, Outcome, ReturnToSource};
+use super::{Engine, Error, Result, RunOutcome};
 use crate::context::Context;
+use crate::contract::{Evidence, Observation, Outcome};
 use crate::event::Level;
-use crate::journal::{LAND, RETURN_TO_SOURCE, Record};
-use crate::model::{ActionStatus, Impact};
-
-impl ExecutionPlan {
-    /// Creates the plan that returns a release to its source.
-    pub fn landing(watch: Duration) -> Self {
-        let action: Box<dyn Action> = Box::new(ReturnToSource { watch });
-        let actions = [(RETURN_TO_SOURCE, Impact::Change, action)];
-        Self {
-            name: LAND.to_owned(),
-            steps: vec![Step {
-                id: LAND.to_owned(),
-                title: "Return the release to Flux or Argo CD".to_owned(),
-                rollback: "`baoctl rollback` suspends them".to_owned(),
-                manual: Vec::new(),
-                actions: number_actions(LAND, actions),
-            }],
-        }
-    }
-}
+use crate::journal::Record;
+use crate::model::ActionStatus;
 
 impl Engine<'_> {
     /// Returns the release to its source. Nothing is recorded if no reconciler waits for that.

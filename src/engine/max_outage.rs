@@ -8,8 +8,7 @@ use tokio::time::Instant;
 
 use super::error::HOPELESS_LIMIT;
 use super::execution_plan::{ExecutionPlan, Step, StepAction, StepRange};
-use super::{Engine, Error, Result};
-use super::{RollbackOptions, RunOutcome};
+use super::{Engine, Error, Result, RollbackOptions, RunOutcome};
 use crate::context::{AttachTime, Remedy, Timings, fact};
 use crate::event::{Confirmation, Level, OutageEstimate};
 use crate::journal::State;
@@ -135,7 +134,7 @@ impl Engine<'_> {
         let deadline = Instant::now() + RETRY_LIMIT;
         loop {
             let is_last_try = self.state().is_source_serving_again();
-            let Err(error) = self.undo_run(options).await else {
+            let Err(error) = self.safeguards.roll_back(self, options).await else {
                 return Ok(());
             };
             let can_retry = match &error {

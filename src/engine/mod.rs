@@ -1,39 +1,39 @@
-//! Runs a plan: order, confirmations, retries, resume, rollback and dry run.
+//! Runs a plan: order, confirmations, retries, resume, undo and dry run.
+//!
+//! It knows no action and no operation, only their interfaces in `contract`.
 
 mod addresses;
 mod apply;
-mod check_rollback;
 mod cleanup;
+mod closing;
 mod confirm;
 mod consent;
 mod describe_plan;
 mod election;
 mod error;
 mod execution_plan;
-mod keep_writes;
 mod land;
 mod max_outage;
 mod meter;
-mod previous_release;
 mod replicate;
 mod rollback;
 mod run;
+mod safeguards;
 mod undo;
-mod verify_keys;
 mod withdraw;
 
 pub use crate::context::{fact, interrupt::Interrupt};
-pub use crate::operation::{had_no_clients, has_joined, has_other_cluster};
-pub(crate) use check_rollback::RollbackVerdict;
-pub(crate) use cleanup::{CleanupScope, RunSecrets};
 pub(crate) use confirm::EARLIER_ROLLBACKS;
 pub(crate) use describe_plan::describe_plan;
 pub use error::{Error, Result};
+pub(crate) use execution_plan::ClosingAction;
 pub use execution_plan::{ExecutionPlan, Step, StepAction, StepRange};
 pub(crate) use max_outage::check_max_outage;
 pub use max_outage::estimate_outage;
 pub use meter::ActionMeter;
 pub use replicate::JournalReplicator;
-pub use rollback::{RollbackOptions, describe_lost_writes};
+pub use rollback::RollbackOptions;
 pub(crate) use run::lock_journal;
 pub use run::{Engine, RunOutcome, SharedJournal};
+pub(crate) use safeguards::Safeguards;
+pub(crate) use undo::Undo;

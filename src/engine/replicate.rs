@@ -17,12 +17,10 @@ use serde_json::Value;
 use tokio::sync::{Mutex, Notify};
 use tokio::time::{Instant, interval, sleep, timeout};
 
-use super::RunOutcome;
 use super::execution_plan::StepAction;
 use super::run::{SharedJournal, lock_journal};
-use super::{Engine, Error, Result};
-use crate::context::API_LIMIT;
-use crate::context::Context;
+use super::{Engine, Error, Result, RunOutcome};
+use crate::context::{API_LIMIT, Context};
 use crate::event::Level;
 use crate::journal::{Armed, JournalCopy, JournalCopyError, Phase, Record};
 use crate::model::{Failure, Impact};
@@ -145,7 +143,7 @@ pub(super) enum IntentKind {
 
 impl Engine<'_> {
     /// Does the work while the journal is replicated. Stops it when another process takes over.
-    pub(super) async fn run_replicated(
+    pub(crate) async fn run_replicated(
         &self,
         work: impl Future<Output = Result<RunOutcome>>,
     ) -> Result<RunOutcome> {
@@ -181,13 +179,8 @@ impl Engine<'_> {
 
     /// Records the failure of this process, unless another process has taken over the run.
     pub async fn record_end(&self, error: &Error, failure: &Failure) {
-        if !matches!(error, Error::TakenOver { .. } | Error::Diverged { .. }) {
-            self.record_stop(failure).await;
-        }
-    }
-
-    pub(super) async fn record_stop(&self, failure: &Failure) {
-        if self.record(Record::Stopped(failure.clone())).is_err() {
+        let is_taken_over = matches!(error, Error::TakenOver { .. } | Error::Diverged { .. });
+        if is_taken_over || self.record(Record::Stopped(failure.clone())).is_err() {
             return;
         }
         if let (Some(replicator), Some(journal)) = (&self.replicator, &self.journal) {

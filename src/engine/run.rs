@@ -8,13 +8,12 @@ use tokio::time::Instant;
 use super::execution_plan::{ExecutionPlan, Step, StepAction, StepRange};
 use super::meter::ActionMeter;
 use super::replicate::JournalReplicator;
-use super::{Error, Result};
-use super::{Interrupt, RollbackOptions};
+use super::{Error, Interrupt, Result, RollbackOptions, Safeguards};
 use crate::context::Context;
+use crate::contract::{ManualStep, Property};
 use crate::event::{Event, Level, Observer, Operator};
 use crate::journal::{Journal, Record, State};
 use crate::model::{Impact, StepStatus};
-use crate::runbook::ManualStep;
 
 /// A journal that the engine shares with the marks of its actions.
 pub type SharedJournal = Arc<Mutex<Journal>>;
@@ -36,6 +35,8 @@ pub struct Engine<'plan> {
     pub journal: Option<SharedJournal>,
     /// Replicates the journal, so that another machine can continue the run.
     pub replicator: Option<JournalReplicator>,
+    /// Guards the clients and their data.
+    pub(crate) safeguards: &'static dyn Safeguards,
     /// Receives every event.
     pub observer: Arc<dyn Observer>,
     /// Answers the questions.
@@ -76,7 +77,9 @@ impl Engine<'_> {
         self.run_replicated(Box::pin(async {
             match self.run_within_limit().await {
                 Err(Error::Interrupted { .. }) if self.interrupt.take_rollback() => {
-                    self.undo_run(&RollbackOptions::default()).await
+                    self.safeguards
+                        .roll_back(self, &RollbackOptions::default())
+                        .await
                 }
                 end @ Err(Error::TakenOver { .. } | Error::Diverged { .. }) => end,
                 end => {
@@ -104,8 +107,7 @@ impl Engine<'_> {
             };
         }
         if next == self.plan.steps.len() {
-            Box::pin(self.verify_keys()).await?;
-            Box::pin(self.follow_schedule()).await?;
+            Box::pin(self.close_run()).await?;
         }
         if self.journal.is_none() {
             return Ok(RunOutcome::Planned);
@@ -114,7 +116,6 @@ impl Engine<'_> {
             let last = &self.plan.steps[*range.end()];
             return Ok(RunOutcome::Reached(last.id.clone()));
         }
-        Box::pin(self.end_token()).await?;
         self.finish_run().await?;
         Ok(RunOutcome::Finished)
     }
@@ -212,7 +213,11 @@ impl Engine<'_> {
             self.ctx.platform.target().platform,
             self.ctx.repository.is_some(),
         );
-        let commits = has_git && self.plan.has("write-repository");
+        let commits = has_git
+            && self
+                .plan
+                .actions()
+                .any(|it| it.details.has(Property::Commits));
         let open = step
             .manual
             .iter()
@@ -221,7 +226,7 @@ impl Engine<'_> {
     }
 
     /// Creates the context of an action, with the current state of the run.
-    pub(super) fn context(&self, action: &StepAction) -> Context {
+    pub(crate) fn context(&self, action: &StepAction) -> Context {
         let mut ctx = self.ctx.clone();
         self.replicate_marks(&mut ctx);
         ctx.step.clone_from(&action.step);
@@ -236,6 +241,11 @@ impl Engine<'_> {
         ctx
     }
 
+    /// Creates the context of an observation outside of any action.
+    pub(crate) fn observing_context(&self) -> Context {
+        self.context(&self.plan.steps[0].actions[0])
+    }
+
     pub(super) fn stop_if_interrupted(&self) -> Result<()> {
         match self.interrupt.raised(1) {
             Some(signal) => Err(Error::interrupted(signal, false)),
@@ -244,12 +254,12 @@ impl Engine<'_> {
     }
 
     /// Returns the state of the run; that of the context without a journal.
-    pub(super) fn state(&self) -> Arc<State> {
+    pub(crate) fn state(&self) -> Arc<State> {
         self.journal()
             .map_or_else(|| self.ctx.state.clone(), |journal| journal.snapshot())
     }
 
-    pub(super) fn note(&self, level: Level, message: String) {
+    pub(crate) fn note(&self, level: Level, message: String) {
         self.observer.observe(&Event::Note { level, message });
     }
 

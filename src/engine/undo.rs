@@ -2,38 +2,29 @@
 
 use tokio::time::Instant;
 
-use super::RunOutcome;
 use super::execution_plan::StepAction;
 use super::replicate::IntentKind;
-use super::{Engine, Error, Result};
-use crate::action::{UndoRole, new_cluster, previous_release};
+use super::{Engine, Error, Result, RunOutcome};
+use crate::contract::{Property, Service, UndoRole};
 use crate::event::Level;
-use crate::journal::{FOLLOW_SCHEDULE, KEEP_WRITES, Record, VERIFY_KEYS};
+use crate::journal::Record;
 use crate::model::ActionStatus;
-use crate::operation::Service;
 
 /// An action, with the calls that undo it.
-pub(super) type Undo<'a> = (&'a StepAction, Vec<String>);
+pub(crate) type Undo<'a> = (&'a StepAction, Vec<String>);
 
 impl Engine<'_> {
     /// Shows the calls of a dry run.
-    pub(super) async fn show_undos(&self, actions: Vec<Undo<'_>>) -> RunOutcome {
-        let ctx = self.observing_context();
-        previous_release::note_later_values(&ctx).await;
+    pub(crate) async fn show_undos(&self, actions: Vec<Undo<'_>>) -> Result<RunOutcome> {
         for (action, calls) in actions {
             self.show_calls(action, calls);
         }
-        if let Some(action) = self.find_repository_undo() {
-            self.show_calls(
-                &action,
-                action.inner.describe_undo(&ctx).unwrap_or_default(),
-            );
-        }
-        RunOutcome::Planned
+        self.close_rollback(true).await?;
+        Ok(RunOutcome::Planned)
     }
 
     /// Returns the actions to undo, the last one first, with the calls that undo them.
-    pub(super) fn actions_to_undo(&self) -> Vec<Undo<'_>> {
+    pub(crate) fn actions_to_undo(&self) -> Vec<Undo<'_>> {
         let state = self.state();
         let (mut left, mut is_past_undone) = (Vec::new(), false);
         for action in self.plan.actions() {
@@ -42,7 +33,7 @@ impl Engine<'_> {
             };
             // An interrupted rollback has dealt with every ordered action after one that is undone.
             // What is in place by now may be what it has returned.
-            let is_ordered = UndoRole::of(action.kind).is_ordered();
+            let is_ordered = action.details.undo.is_ordered();
             is_past_undone |= is_ordered && known.undone;
             if known.intents == 0 || known.undone || is_ordered && is_past_undone {
                 continue;
@@ -58,7 +49,7 @@ impl Engine<'_> {
     ///
     /// After an ordered undo has failed, the others run only until the source serves. They are not
     /// recorded as undone, so that the next rollback repeats them in order.
-    pub(super) async fn undo_actions(&self, actions: &[Undo<'_>]) -> Result<()> {
+    pub(crate) async fn undo_actions(&self, actions: &[Undo<'_>]) -> Result<()> {
         let actions: Vec<&StepAction> = actions.iter().map(|it| it.0).collect();
         let (mut first_failure, mut is_in_order) = (None, true);
         for (at, action) in actions.iter().enumerate() {
@@ -66,21 +57,20 @@ impl Engine<'_> {
             if !is_in_order && !self.can_serve_source(&actions[at..]).await {
                 break;
             }
-            let role = UndoRole::of(action.kind);
+            let role = action.details.undo;
             match self.undo_action(action).await {
-                Ok(_) if role.is_ordered() && !is_in_order && action.kind != KEEP_WRITES => {}
+                Ok(_) if role.is_ordered() && !is_in_order && role != UndoRole::Essential => {}
                 Ok(summary) => {
                     let action = action.id();
                     self.record(Record::Undone { action, summary })?;
                 }
-                // Without the writes that it was to keep, the source must not serve.
-                Err(error @ Error::Action { .. }) if action.kind != KEEP_WRITES => {
+                Err(error @ Error::Action { .. }) if role != UndoRole::Essential => {
                     self.note(Level::Warn, format!("cannot undo {error}"));
                     first_failure.get_or_insert(error);
                     is_in_order &= !role.is_ordered();
                     let ctx = self.context(action);
                     if role != UndoRole::Leftover
-                        && new_cluster::is_serving(&ctx).await.unwrap_or(true)
+                        && self.safeguards.is_serving(&ctx).await.unwrap_or(true)
                     {
                         // Clients keep the server that they have.
                         break;
@@ -94,7 +84,7 @@ impl Engine<'_> {
 
     /// True if the first of these undos safely leads towards a source that serves.
     async fn can_serve_source(&self, remaining: &[&StepAction]) -> bool {
-        let opens = |it: &&StepAction| UndoRole::of(it.kind) == UndoRole::OpensSource;
+        let opens = |it: &&StepAction| it.details.undo == UndoRole::OpensSource;
         let ctx = self.context(remaining[0]);
         let before = self.plan.operation().service_before(&ctx.state);
         if !matches!(before, Service::Source | Service::OtherRelease)
@@ -103,14 +93,14 @@ impl Engine<'_> {
             return false;
         }
         // Two servers must never take writes for the same data.
-        !opens(&remaining[0]) || new_cluster::is_stopped(&ctx).await.unwrap_or(false)
+        !opens(&remaining[0]) || self.safeguards.is_stopped(&ctx).await.unwrap_or(false)
     }
 
     /// Undoes one action, and returns the result for people.
     pub(super) async fn undo_action(&self, action: &StepAction) -> Result<String> {
         let started = Instant::now();
         let ctx = self.context(action);
-        let lead = if [VERIFY_KEYS, KEEP_WRITES, FOLLOW_SCHEDULE].contains(&action.kind) {
+        let lead = if action.details.has(Property::ServesRollback) {
             ""
         } else {
             "undo: "

@@ -3,7 +3,7 @@
 use super::execution_plan::StepAction;
 use super::replicate::IntentKind;
 use super::{Engine, Error, Result};
-use crate::action::Observation;
+use crate::contract::Observation;
 use crate::event::Level;
 use crate::journal::Record;
 use crate::model::{ActionStatus, Impact};

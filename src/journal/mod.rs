@@ -22,8 +22,8 @@ pub use file::{Journal, read, records};
 pub(crate) use kept_writes::KEEP_WRITES;
 pub use lock::{Holder, is_locked, user_and_host};
 pub(crate) use record::KEEP_SNAPSHOT;
+pub(crate) use record::RETURN_TO_SOURCE;
 pub use record::{
     ActionId, CLEANUP, FORMAT, Header, LAND, LostWrites, Mark, Record, RunbookText, millis,
 };
-pub(crate) use record::{END_TOKEN, FOLLOW_SCHEDULE, RETURN_TO_SOURCE, VERIFY_KEYS};
 pub use state::{ActionKey, ActionResult, ActionState, Fact, OrderError, Phase, Span, State};

@@ -23,13 +23,6 @@ pub const LAND: &str = "land";
 /// The kind of its action, which is in no runbook.
 pub(crate) const RETURN_TO_SOURCE: &str = "return-to-source";
 
-/// The kind of the action that ends each operation. It is in no runbook either.
-pub(crate) const VERIFY_KEYS: &str = "verify-keys";
-/// The kind of the action after it, in a restore that has made a token.
-pub(crate) const END_TOKEN: &str = "end-token";
-/// The kind of the action that fits a schedule of backups to the servers.
-pub(crate) const FOLLOW_SCHEDULE: &str = "follow-schedule";
-
 /// The kind of the action that a cleanup runs before it removes anything.
 pub(crate) const KEEP_SNAPSHOT: &str = "keep-snapshot";
 

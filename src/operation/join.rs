@@ -53,8 +53,3 @@ impl Operation for Join {
         "this server is as before, and the cluster serves without it"
     }
 }
-
-/// True for a run that makes a server without data a member of an existing cluster.
-pub fn has_joined(state: &State) -> bool {
-    fact::<JoiningServer>(state).is_some()
-}

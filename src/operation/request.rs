@@ -33,7 +33,7 @@ pub(super) fn list_leftovers(state: &State) -> Vec<String> {
     }
     let has_reconcilers =
         fact::<SuspendedReconcilers>(state).is_some_and(|it| !it.reminders.is_empty());
-    let is_on_host = super::progress::platform_of(state) == "host";
+    let is_on_host = crate::contract::platform_of(state) == "host";
     match &cluster.request {
         Request::Keys(_) if is_on_host && fact::<AutoSeal>(state).is_none() => {
             leftovers.push("to do: give the new shares to whatever unseals the servers".to_owned());

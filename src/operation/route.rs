@@ -2,8 +2,7 @@
 
 use super::{migrate, restore};
 use crate::check::{NAMESPACE_RUNBOOK, TESTED_VERSION};
-use crate::context::Context;
-use crate::context::Keys;
+use crate::context::{Context, Keys};
 use crate::model::{StorageKind, parse_version};
 use crate::platform::{Platform, find_auto_seal};
 

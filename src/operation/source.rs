@@ -1,8 +1,8 @@
 //! What the operations share that seal a source: who serves around the outage.
 
-use super::progress::{Progress, platform_of};
 use super::{Operation, Profile, Service};
 use crate::context::{Source, fact};
+use crate::contract::{Progress, platform_of};
 use crate::journal::{Phase, State};
 use crate::model::StorageKind;
 use crate::platform::PEBBLEDB_LOCK;

@@ -7,9 +7,8 @@ use std::time::Instant;
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
-use super::ServerChange;
 use super::volumes::NO_WRITTEN_STORE;
-use super::{Error, RaftSwitch, Result, refused};
+use super::{Error, RaftSwitch, Result, ServerChange, refused};
 use crate::bao::{Keys, Node};
 use crate::journal::Armed;
 use crate::model::Meter;

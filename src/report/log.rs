@@ -1,7 +1,6 @@
 //! The sections of a report that follow the records: steps, checks, actions and notes.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use jiff::Timestamp;
 
@@ -11,9 +10,11 @@ use super::leftovers::find_commit;
 use super::markdown::{code, escape, line, row, write_section};
 use crate::action::ActionSpec;
 use crate::context::{Checks, Fact};
-use crate::engine::{ExecutionPlan, Step, StepAction, describe_lost_writes};
+use crate::engine::{Step, StepAction};
 use crate::journal::{ActionId, CLEANUP, LAND, Mark, Record, State};
 use crate::model::{ActionStatus, Finding, Impact, StepStatus};
+use crate::plan::{CLEANUP_TITLE, LANDING_TITLE};
+use crate::rollback::describe_lost_writes;
 use crate::runbook::ManualStep;
 use crate::ui::sink::format_time;
 use crate::ui::{text, theme};
@@ -146,12 +147,12 @@ impl Log {
         let heading = |title: &str| format!("\n### {}: {}\n", escape(step), escape(title));
         let plan = run.plan;
         let own = match step {
-            CLEANUP => Some(ExecutionPlan::cleanup(false)),
-            LAND if plan.position(LAND).is_none() => Some(ExecutionPlan::landing(Duration::ZERO)),
+            CLEANUP => Some(CLEANUP_TITLE),
+            LAND if plan.position(LAND).is_none() => Some(LANDING_TITLE),
             _ => None,
         };
         if let Some(own) = own {
-            line(&mut self.actions, &heading(&own.steps[0].title));
+            line(&mut self.actions, &heading(own));
         }
         let Some(index) = plan.position(step) else {
             return;

@@ -36,16 +36,12 @@ pub fn format_report(path: &Path) -> journal::Result<String> {
     let records = journal::records(path)?;
     let recorded = state.runbook().and_then(|text| Loaded::recorded(text).ok());
     let runbook = recorded.as_ref().map(|loaded| &loaded.runbook);
-    let unreadable = || ExecutionPlan {
-        name: String::new(),
-        steps: Vec::new(),
-    };
     let run = RunHistory {
         path,
         records: &records,
         state: &state,
         runbook,
-        plan: &runbook.map_or_else(unreadable, ExecutionPlan::new),
+        plan: &runbook.map_or_else(crate::plan::without_steps, crate::plan::of_runbook),
     };
     let mut out = String::new();
     outcome::write_header(&mut out, &run);

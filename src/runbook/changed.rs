@@ -3,7 +3,8 @@
 use similar::TextDiff;
 
 use super::model::Runbook;
-use crate::journal::{END_TOKEN, FOLLOW_SCHEDULE, State, VERIFY_KEYS};
+use crate::action::is_kind;
+use crate::journal::State;
 
 /// A unified diff of two runbooks; empty if they are equal.
 pub fn diff(old: &str, new: &str) -> String {
@@ -22,13 +23,8 @@ impl Runbook {
         for ((step, index), it) in state.actions() {
             let was = &it.kind;
             let now = match self.step(step).and_then(|its| its.actions.get(*index)) {
-                _ if was == VERIFY_KEYS
-                    || was == END_TOKEN
-                    || was == FOLLOW_SCHEDULE
-                    || it.intents == 0 && it.result.is_none() =>
-                {
-                    continue;
-                }
+                // The actions that end each run are in no runbook.
+                _ if !is_kind(was) || it.intents == 0 && it.result.is_none() => continue,
                 Some(action) if action.kind() == was => continue,
                 Some(action) => format!("now `{}`", action.kind()),
                 None => "missing now".to_owned(),

@@ -4,8 +4,7 @@ use serde_saphyr::{Location, Spanned};
 
 use super::error::Findings;
 use super::validate::LocatedAction;
-use crate::action::ActionSpec;
-use crate::action::{Key, Members};
+use crate::action::{ActionSpec, Key, Members};
 use crate::context::DATA_ACTIONS;
 
 /// Reports actions that do not fit the number of members that exist by then.

@@ -4,7 +4,6 @@ mod changed;
 mod embedded;
 mod error;
 mod load;
-mod manual;
 mod members;
 mod model;
 mod order;
@@ -14,9 +13,9 @@ mod schema;
 mod type_errors;
 mod validate;
 
+pub use crate::contract::ManualStep;
 pub use changed::diff;
 pub use embedded::{EMBEDDED, Loaded};
 pub use error::{Error, Finding, Result, Severity};
-pub use manual::ManualStep;
 pub use model::{Runbook, Step, VERSION};
 pub use schema::schema;

@@ -3,8 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::manual::ManualStep;
 use crate::action::ActionSpec;
+use crate::contract::ManualStep;
 
 /// The version of the runbook format that this tool reads.
 pub const VERSION: u32 = 1;

@@ -8,10 +8,10 @@ use serde_saphyr::Location;
 
 use super::error::Findings;
 use super::validate::LocatedAction;
-use crate::action::ActionSpec;
 use crate::action::Rule::{self, Deadline, FollowUp, Prerequisite, SafeData};
-use crate::action::{Key, Property, RollTo};
+use crate::action::{ActionSpec, Key, RollTo, list_kinds_with};
 use crate::context::DATA_ACTIONS;
+use crate::contract::Property;
 use crate::model::StorageKind;
 
 /// A runbook has one of each, or none of them if it moves no data.
@@ -22,7 +22,7 @@ const ONE_OF: [&str; 2] = [
 
 /// Lists the actions, or alternatives, of which a runbook has at most one.
 fn list_single() -> impl Iterator<Item = &'static str> {
-    std::iter::once("set-version or add-seal or make-keys").chain(Property::Single.list_kinds())
+    std::iter::once("set-version or add-seal or make-keys").chain(list_kinds_with(Property::Single))
 }
 
 impl ActionSpec {

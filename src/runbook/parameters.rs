@@ -5,8 +5,7 @@ use std::path::Path;
 use super::error::Findings;
 use super::raw::RawRunbook;
 use super::validate::{LocatedAction, is_blank};
-use crate::action::ActionSpec;
-use crate::action::Key;
+use crate::action::{ActionSpec, Key};
 use crate::model::Impact;
 
 const TIMEOUT: &str = "`timeout` must be 1 to 86400 seconds";

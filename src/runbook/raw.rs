@@ -8,9 +8,9 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{self, Deserializer, IntoDeserializer, MapAccess, Visitor};
 use serde_saphyr::Spanned;
 
-use super::manual::ManualStep;
 use super::model::{Runbook, Step};
 use crate::action::ActionSpec;
+use crate::contract::ManualStep;
 
 /// The version, which is read first: a later format may have any other fields.
 #[derive(Deserialize)]
@@ -64,7 +64,8 @@ impl From<RawRunbook> for Runbook {
     fn from(raw: RawRunbook) -> Self {
         let step = |mut raw: RawStep| {
             let actions: Vec<_> = raw.actions.value.into_iter().map(|it| it.value.0).collect();
-            raw.manual.extend(actions.iter().filter_map(ManualStep::of));
+            raw.manual
+                .extend(actions.iter().filter_map(find_manual_step));
             Step {
                 id: raw.id.value,
                 title: raw.title.value,
@@ -80,6 +81,20 @@ impl From<RawRunbook> for Runbook {
             replicas: raw.replicas.value,
             steps: raw.steps.value.into_iter().map(step).collect(),
         }
+    }
+}
+
+/// Returns the task that an action of an earlier runbook stands for.
+fn find_manual_step(action: &ActionSpec) -> Option<ManualStep> {
+    let ActionSpec::Part { part } = action else {
+        return None;
+    };
+    // The trial of the new members tests their `network`.
+    match &**part {
+        "volume-backup" => Some(ManualStep::BackUpVolume),
+        "clients" => Some(ManualStep::CheckClients),
+        "git" => Some(ManualStep::UpdateGit),
+        _ => None,
     }
 }
 

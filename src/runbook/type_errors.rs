@@ -11,8 +11,8 @@ use serde::de::{
 use serde_saphyr::{Spanned, with_deserializer_from_str};
 
 use super::load::{TypeError, describe_error, missing, unknown};
-use super::manual::ManualStep;
 use super::raw::{MANUAL, RUNBOOK, RawAction, STEP};
+use crate::contract::ManualStep;
 
 /// The errors that are listed.
 const MAX_ERRORS: usize = 20;

@@ -10,8 +10,8 @@ use super::members::check_members;
 use super::order::{check_counts, check_order};
 use super::parameters::check_parameters;
 use super::raw::RawRunbook;
-use crate::action::ActionSpec;
-use crate::action::Property;
+use crate::action::{ActionSpec, has_property};
+use crate::contract::Property;
 use crate::journal::CLEANUP;
 
 /// The most actions of a runbook, and the most steps.
@@ -131,7 +131,7 @@ fn rewind_error(
         ));
     }
     let mut repeated = earlier.iter().rev().filter(|it| it.step >= step);
-    let repeated = repeated.find(|it| Property::NoRewind.is_of(it.kind()))?;
+    let repeated = repeated.find(|it| has_property(it.kind(), Property::NoRewind))?;
     Some(format!(
         "would repeat `{}` in line {}, which a run does only once",
         repeated.kind(),

@@ -7,9 +7,9 @@ use super::next_command::continue_command;
 use super::{Chain, ChainRun, OpenTarget, RunOptions, RunSession};
 use crate::check;
 use crate::context::{
-    Achievement, Cure, Keys, Problem, Request, RunArguments, Survey, diagnose, fact, is_set_back,
+    Achievement, Context, Cure, Keys, Problem, Request, Result, RunArguments, Survey, diagnose,
+    fact, is_set_back,
 };
-use crate::context::{Context, Result};
 use crate::event::Fanout;
 use crate::model::{Failure, StorageKind};
 

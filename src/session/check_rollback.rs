@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use super::{ChainRun, OpenTarget, Result, RunIo, RunOptions, RunSession, load_recorded};
 use crate::context::RunArguments;
-use crate::engine::{Interrupt, RollbackVerdict};
+use crate::engine::Interrupt;
 use crate::event::{AutoApprove, Fanout};
 use crate::model::Mode;
+use crate::rollback::{Rollback, RollbackVerdict};
 
 impl ChainRun {
     /// Makes the checks of its rollback. It takes no lock, so it keeps no other command from starting.
@@ -39,6 +40,6 @@ impl ChainRun {
         );
         engine.ctx.arguments = RunArguments::of_run(&self.state);
         engine.ctx.state = Arc::new(self.state.clone());
-        Ok(Box::pin(engine.check_rollback()).await)
+        Ok(Box::pin(Rollback::of(&engine).check()).await)
     }
 }

@@ -14,9 +14,10 @@ use super::{RunCommand, RunSession};
 use crate::action::cleanup::{KeepLastCopies, KeepSnapshot, RemoveEarlierCopies, RunFate};
 use crate::context::last_copy::Descent;
 use crate::context::{GivenUpFiles, Request, Source, fact};
-use crate::engine::{CleanupScope, ExecutionPlan, RunSecrets};
+use crate::engine::ExecutionPlan;
 use crate::journal::State;
 use crate::operation::{self, OldData};
+use crate::plan::{self, CleanupScope, RunSecrets};
 
 /// The operator's choices for a cleanup.
 #[derive(Debug, Clone, Copy, Default)]
@@ -84,7 +85,7 @@ impl RunSession {
             fresh_since: self.cleanup.all_since,
             ..KeepSnapshot::default()
         };
-        ExecutionPlan::cleanup_of(CleanupScope {
+        plan::of_cleanup(CleanupScope {
             keeps_data,
             last_copies: KeepLastCopies::new(
                 self.list_fates(),

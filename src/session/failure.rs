@@ -2,20 +2,21 @@
 
 use itertools::Itertools;
 
-use super::Exit;
 use super::inputs::{FROM_SNAPSHOT, KEYS_FILE, KEYS_ONCE, LOSE_DATA, SOPS_FILE};
 use super::next_command::{
     continue_command, replace_runbook, start_command, trial_command, with_other_keys,
 };
 use super::serving::{blocks_new_run, describe_changes};
-use super::{Inputs, RunCommand, RunSession, join_flags};
-use crate::action::Property;
+use super::{Exit, Inputs, RunCommand, RunSession, join_flags};
+use crate::action::has_property;
 use crate::context::{self, Remedy};
+use crate::contract::Property;
 use crate::engine::{Engine, Error};
 use crate::event::Confirmation;
 use crate::journal::{self, Phase, State};
 use crate::model::{Failure, Finding, Impact, Mode, quote};
 use crate::operation::{RunKind, faster_runbook};
+use crate::rollback::Rollback;
 
 const PREFLIGHT: &str = "preflight";
 const LOSE_WRITES: [&str; 2] = ["rollback --export FILE", "rollback --lose-writes"];
@@ -80,7 +81,7 @@ fn next_commands(
     let start = |remedy| start_again(session, state, &remedy);
     let resume_with = |flags: &str| vec![format!("{resume} {flags}")];
     let lose_writes = || LOSE_WRITES.map(on_run).to_vec();
-    let keep_writes = || Vec::from_iter(engine.suggest_keeping().map(on_run));
+    let keep_writes = || Vec::from_iter(Rollback::of(engine).suggest_keeping().map(on_run));
     let mut next: Vec<String> = match (error, error.remedy()) {
         (Error::NoSuchStep { .. }, _) => vec![format!("baoctl runbook show {}", engine.plan.name)],
         (Error::OutOfOrder { missing, .. }, _) => resume_with(&format!("--from {missing}")),
@@ -111,7 +112,7 @@ fn next_commands(
             let words = continue_command(&format!("rollback {run}"), &inputs);
             vec![session.target.flags.command(&words)]
         }
-        (Error::Action { kind, .. }, it) if Property::Diagnosis.is_of(kind) => start(it),
+        (Error::Action { kind, .. }, it) if has_property(kind, Property::Diagnosis) => start(it),
         _ if !failed_checks(error).is_empty() => cure_commands(session, state, &error.remedy()),
         (_, Remedy::OtherKeys) => vec![other_keys],
         (_, Remedy::Serve) => vec![command("check"), resume],
@@ -122,9 +123,11 @@ fn next_commands(
             lose_writes(),
         ]
         .concat(),
-        (Error::CannotRollBack { .. }, _) if engine.ctx.keeps_writes() => {
-            itertools::chain(engine.suggest_keeping().map(|_| again), lose_writes()).collect()
-        }
+        (Error::CannotRollBack { .. }, _) if engine.ctx.keeps_writes() => itertools::chain(
+            Rollback::of(engine).suggest_keeping().map(|_| again),
+            lose_writes(),
+        )
+        .collect(),
         (Error::CannotRollBack { .. } | Error::CleanedUp, _) => vec![command("report")],
         (Error::Conflict { kind, .. }, _) if kind == ABANDON_DATA => {
             let mut kept = inputs.clone();
@@ -138,7 +141,7 @@ fn next_commands(
             next
         }
         // The operator adds what is missing, then repeats the command.
-        (Error::Conflict { kind, .. }, _) if Property::Unchecked.is_of(kind) => {
+        (Error::Conflict { kind, .. }, _) if has_property(kind, Property::Unchecked) => {
             state.map(|_| resume).into_iter().collect()
         }
         (Error::Conflict { kind, .. }, _) if kind == STILL_SERVES => {
@@ -336,7 +339,9 @@ fn exit_of(error: &Error, has_changes: bool) -> Exit {
         | Error::CleanedUp
         | Error::NothingToRollBack
         | Error::EstimateTooLong { .. } => Exit::Preflight,
-        Error::Action { kind, .. } if kind == PREFLIGHT || Property::Diagnosis.is_of(kind) => {
+        Error::Action { kind, .. }
+            if kind == PREFLIGHT || has_property(kind, Property::Diagnosis) =>
+        {
             Exit::Preflight
         }
         Error::Conflict { .. } if !has_changes => Exit::Preflight,

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use super::failure::describe_failure;
-use super::last_keys;
 use super::members::{
     MemberStatus, contradict_journal, describe_service, has_leader_elsewhere,
     observe_closed_services, observe_service,
@@ -14,11 +13,12 @@ use super::members::{
 use super::next_command::continue_command;
 use super::rehearsal::finish_rehearsal;
 use super::signals::count_signals;
-use super::{ChainRun, CommandError, Exit, OrExit, Result, RunCommand, RunIo, RunSession};
+use super::{
+    ChainRun, CommandError, Exit, OrExit, Result, RunCommand, RunIo, RunSession, last_keys,
+};
 use crate::attach::{self, FlagAnswers, Host};
 use crate::context::{Marker, Remedy, RestartFindings, TestedAddresses};
-use crate::engine::{self, RunOutcome, SharedJournal, lock_journal};
-use crate::engine::{Engine, Error};
+use crate::engine::{self, Engine, Error, RunOutcome, SharedJournal, lock_journal};
 use crate::event::{AutoApprove, Banner, Event, Level, Observer, Operator};
 use crate::journal::State;
 use crate::model::{Failure, Mode};

@@ -20,7 +20,7 @@ pub const DRIVER: &str = "driver";
 
 /// Refuses steps that the runbook does not have, or that the run cannot start with.
 pub fn check_range(runbook: &Loaded, range: &StepRange, state: Option<&State>) -> Result<()> {
-    let plan = ExecutionPlan::new(&runbook.runbook);
+    let plan = crate::plan::of_runbook(&runbook.runbook);
     let Err(error) = range.find_steps(&plan, state.unwrap_or(&State::default())) else {
         return check_round(&plan, range);
     };
@@ -286,7 +286,7 @@ mod tests {
             from: None,
             until: Some("action:try-change".to_owned()),
         };
-        let plan = ExecutionPlan::new(&runbook.runbook);
+        let plan = crate::plan::of_runbook(&runbook.runbook);
         assert_eq!(range.find_steps(&plan, &State::default()).unwrap(), 0..=1);
         assert_eq!(check_range(&runbook, &range, None), Ok(()));
 

@@ -3,9 +3,9 @@
 use super::RunSession;
 use crate::attach::is_run_process;
 use crate::context::Request;
-use crate::engine::{Engine, Error, Result};
-use crate::engine::{RollbackOptions, RunOutcome};
+use crate::engine::{Engine, Error, Result, RollbackOptions, RunOutcome};
 use crate::event::Level;
+use crate::rollback::Rollback;
 
 impl RunSession {
     /// Lets the rollback of this session keep the writes, as `--keep-writes` does.
@@ -21,8 +21,10 @@ impl RunSession {
     ) -> Result<RunOutcome> {
         let is_answered = self.options.yes || self.options.confirm_outage.is_some();
         if self.chain.keep.is_none() {
-            let asks = is_run_process() && !is_answered && engine.suggest_keeping().is_some();
-            match engine.roll_back(options).await {
+            let asks = is_run_process()
+                && !is_answered
+                && Rollback::of(engine).suggest_keeping().is_some();
+            match Rollback::of(engine).run(options).await {
                 Err(Error::WouldLoseWrites { .. }) if asks => {}
                 outcome => return outcome,
             }
@@ -37,9 +39,11 @@ impl RunSession {
         engine.ctx.keep_writes(seal);
         // A machine that has joined only leaves the cluster. The first one keeps the writes.
         if engine.ctx.cluster_address.is_some() {
-            return engine.roll_back(options).await;
+            return Rollback::of(engine).run(options).await;
         }
         let keep = self.chain.keep.clone().unwrap_or_default();
-        engine.keep_writes(&keep, options.dry_run).await
+        Rollback::of(engine)
+            .keep_writes(&keep, options.dry_run)
+            .await
     }
 }

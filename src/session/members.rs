@@ -9,8 +9,7 @@ use futures_util::future::join_all;
 
 use super::serving::{describe_changes, find_service};
 use crate::bao::SealStatus;
-use crate::context::Context;
-use crate::context::{Source, Survey, diagnose};
+use crate::context::{Context, Source, Survey, diagnose};
 use crate::engine::{ExecutionPlan, fact};
 use crate::journal::State;
 use crate::model::StorageKind;

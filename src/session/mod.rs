@@ -28,7 +28,6 @@ mod start;
 mod target;
 mod token;
 
-pub use crate::operation::RunKind;
 pub(crate) use chain::{Chain, ChainRun, Choice, Purpose, RefusedCommand, RollbackObstacle};
 pub(crate) use cleanup::CleanupOptions;
 pub use error::{CommandError, Exit, OrExit, Result};

@@ -10,19 +10,18 @@ use uuid::Uuid;
 use super::cluster_lock::ClusterLock;
 use super::hints::WholeCommands;
 use super::{Chain, CleanupOptions, OPERATION, OpenTarget};
-use crate::context::Context;
 use crate::context::{
-    ClusterAddress, Keys, Marker, RepositorySource, RunArguments, SnapshotSource,
+    ClusterAddress, Context, Keys, Marker, RepositorySource, RunArguments, SnapshotSource,
 };
-use crate::engine::Engine;
 use crate::engine::{
-    self, ExecutionPlan, Interrupt, JournalReplicator, RollbackOptions, RunOutcome, SharedJournal,
-    StepRange, lock_journal,
+    self, Engine, ExecutionPlan, Interrupt, JournalReplicator, RollbackOptions, RunOutcome,
+    SharedJournal, StepRange, lock_journal,
 };
 use crate::event::{Fanout, Observer, Operator};
 use crate::journal::{self, Header, Journal, Record, RunbookText, State};
 use crate::model::{Mode, RemoteCaller};
 use crate::operation;
+use crate::rollback::ClusterSafeguards;
 use crate::runbook::Loaded;
 
 /// Options of a run, as the operator gave them to this process.
@@ -259,14 +258,8 @@ impl RunSession {
     pub fn create_plan(&self) -> ExecutionPlan {
         let plan = match self.command {
             RunCommand::CleanUp { .. } => self.plan_cleanup(),
-            RunCommand::Land(watch) => {
-                let mut plan = ExecutionPlan::landing(watch);
-                // Its action follows those of a step of the runbook with the same name.
-                let step = self.runbook.runbook.step(journal::LAND);
-                plan.steps[0].actions[0].index = step.map_or(0, |step| step.actions.len());
-                plan
-            }
-            _ => ExecutionPlan::new(&self.runbook.runbook),
+            RunCommand::Land(watch) => crate::plan::of_landing(&self.runbook.runbook, watch),
+            _ => crate::plan::of_runbook(&self.runbook.runbook),
         };
         plan.fit_to(&self.create_context(Arc::new(Fanout::default())))
     }
@@ -281,6 +274,7 @@ impl RunSession {
             ctx,
             journal: self.journal.clone(),
             replicator: self.replicator.clone(),
+            safeguards: &ClusterSafeguards,
             operator: io.operator.clone(),
             interrupt: io.interrupt.clone(),
             confirmation_name: self.target.platform.target().namespace,
@@ -289,7 +283,7 @@ impl RunSession {
 
     /// Returns the plan of the runbook. The engine of a cleanup or a landing has another one.
     pub(super) fn plan_of_run(&self, engine: &Engine<'_>) -> ExecutionPlan {
-        ExecutionPlan::new(&self.runbook.runbook).fit_to(&engine.ctx)
+        crate::plan::of_runbook(&self.runbook.runbook).fit_to(&engine.ctx)
     }
 
     /// Carries out the command.

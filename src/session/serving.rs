@@ -26,7 +26,7 @@ pub fn describe_changes(plan: &ExecutionPlan, state: Option<&State>) -> String {
 /// True if the run must end before another one may start on the same target.
 pub fn blocks_new_run(state: &State) -> bool {
     let recorded = state.runbook().and_then(|text| Loaded::recorded(text).ok());
-    let plan = recorded.map(|loaded| ExecutionPlan::new(&loaded.runbook));
+    let plan = recorded.map(|loaded| crate::plan::of_runbook(&loaded.runbook));
     let changed = plan.is_none_or(|plan| plan.progress(state).has_changed_target());
     state.header().is_some() && state.ended_at().is_none() && changed
 }

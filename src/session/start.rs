@@ -12,13 +12,13 @@ use super::guard::{
     check_command, check_journal_unlocked, check_max_outage, check_range, check_reseed_flags,
     check_target, copied_run, find_copied_run, journal_error, lock_run_dir,
 };
-use super::last_keys;
 use super::runbook::{load_for_resume, load_recorded};
 use super::{
     CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunIo, RunOptions, RunSession,
+    last_keys,
 };
 use crate::context::check_facts;
-use crate::engine::{EARLIER_ROLLBACKS, ExecutionPlan, Interrupt};
+use crate::engine::{EARLIER_ROLLBACKS, Interrupt};
 use crate::event::{AutoApprove, Fanout};
 use crate::journal::{self, Header, Journal, State};
 use crate::model::Mode;
@@ -254,7 +254,7 @@ fn choose_runbook<'a>(
     let runbook = load_for_resume(recorded, state, options.accept_changed_runbook, target)?;
     check_range(&runbook, &options.range, Some(state))?;
     check_kind(&runbook, &load_recorded(recorded)?)?;
-    let plan = ExecutionPlan::new(&runbook.runbook);
+    let plan = crate::plan::of_runbook(&runbook.runbook);
     check_max_outage(&plan, state, options, target)?;
     check_reseed_flags(&runbook, options)?;
     Ok((runbook, header))

@@ -4,10 +4,10 @@
 mod fixtures;
 
 use baoctl::action::{ActionSpec, DeclaredImpact};
-use baoctl::engine::{ExecutionPlan, StepRange};
+use baoctl::contract::RunKind;
+use baoctl::engine::StepRange;
 use baoctl::journal::State;
 use baoctl::runbook::{Loaded, ManualStep};
-use baoctl::session::RunKind;
 
 fn read(name: &str) -> String {
     String::from_utf8(fixtures::read_file(&format!(
@@ -69,7 +69,7 @@ fn only_names_are_translated_and_errors_keep_their_lines() {
 #[test]
 fn steps_have_the_names_of_the_source_runbook_too() {
     for name in ["migrate-raft", "restore-snapshot"] {
-        let plan = ExecutionPlan::new(&Loaded::named(name).unwrap().runbook);
+        let plan = baoctl::plan::of_runbook(&Loaded::named(name).unwrap().runbook);
         for (step, index) in [
             ("snapshot", 0),
             ("record-keys", 1),

@@ -25,6 +25,11 @@ fn edited_runbook_must_keep_actions_that_have_acted() {
             why: String::new(),
         })
         .unwrap();
+    // The action that ends a run is in no runbook.
+    let no_facts = std::collections::BTreeMap::new();
+    journal
+        .intend("end", 3, "keep-revisions", Vec::new(), no_facts, false)
+        .unwrap();
     let against = |text: &str| {
         let runbook = parse(text).unwrap();
         runbook.contradictions(journal.state())

@@ -5,16 +5,19 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The layers from the top to the bottom. Each imports only layers below it.
-const LAYERS: [&str; 21] = [
+const LAYERS: [&str; 24] = [
     "cli",
     "session",
     "attach",
     "report",
     "ui",
-    "engine",
+    "rollback",
+    "plan",
     "operation",
     "runbook",
     "action",
+    "engine",
+    "contract",
     "check",
     "context",
     "gitops",
@@ -185,7 +188,7 @@ fn only_the_command_line_and_sessions_name_a_kind_of_platform() {
 }
 
 /// Files directly in `src/action` that hold no action.
-const NO_ACTIONS: [&str; 6] = ["action", "contract", "kinds", "prelude", "spec", "support"];
+const NO_ACTIONS: [&str; 5] = ["action", "kinds", "prelude", "spec", "support"];
 
 /// The module of `src/action` that a file belongs to, for example `cleanup` of `cleanup/source_data.rs`.
 fn action_module(file: &Path) -> &str {

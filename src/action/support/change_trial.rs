@@ -6,8 +6,7 @@ use super::trial::{
     TrialData, await_scratch_leader, check_cluster_id, convert_copy, remove_scratch,
 };
 use crate::action::prelude::*;
-use crate::platform::ServerChange;
-use crate::platform::{ScratchOptions, StartedScratch};
+use crate::platform::{ScratchOptions, ServerChange, StartedScratch};
 use crate::storage::EntryFilter;
 
 /// Starts the scratch node on the copy in [`STORE_SNAPSHOT`].

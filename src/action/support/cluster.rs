@@ -8,7 +8,6 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::timeout;
 
 use super::auto_unseal::await_own_unseal;
-use super::majority::ask_all;
 use crate::action::prelude::*;
 use crate::bao::{self, Health, Node, SealStatus, Tunnel};
 use crate::context::own_lock::remove_own_lock;

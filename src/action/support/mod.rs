@@ -18,7 +18,6 @@ pub(crate) mod last_writes;
 pub(super) mod live_copy;
 pub mod lost_writes;
 pub(super) mod made_token;
-pub(super) mod majority;
 pub(crate) mod mounts;
 pub(crate) mod new_cluster;
 pub(super) mod opening;

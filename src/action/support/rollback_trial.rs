@@ -8,9 +8,8 @@ use super::rolling::{find_leader, find_leader_or_first};
 use super::settings::read_seal_of_data;
 use crate::action::prelude::*;
 use crate::files::remove_file;
-use crate::platform::SealStage;
-use crate::platform::ServerChange;
 use crate::platform::config::SHAMIR;
+use crate::platform::{SealStage, ServerChange};
 
 /// True if only a scratch node can show that the rollback opens the data. Shares are tested without one.
 ///

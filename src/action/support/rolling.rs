@@ -17,8 +17,7 @@ use crate::action::prelude::*;
 use crate::action::{JOIN_CLUSTER, RollTo};
 use crate::bao::{Node, SealStatus};
 use crate::files::{read_if_exists, remove_file, write_private};
-use crate::platform::SealStage;
-use crate::platform::ServerChange;
+use crate::platform::{SealStage, ServerChange};
 
 /// The file with the name of a pass, and the servers that ran when it began.
 pub const OUTDATED: &str = "outdated.json";

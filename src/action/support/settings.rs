@@ -4,8 +4,7 @@ use super::release::keep_reconcilers_suspended;
 use super::rolling::{Pass, await_spokesman, find_leader};
 use super::run_files::open_and_remove;
 use crate::action::prelude::*;
-use crate::platform::ServerChange;
-use crate::platform::SwitchPlan;
+use crate::platform::{ServerChange, SwitchPlan};
 
 /// Lists the calls of a change, and its difference.
 pub async fn describe_change(ctx: &Context, change: &ServerChange) -> Result<Vec<String>> {

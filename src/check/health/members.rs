@@ -10,9 +10,8 @@ use super::{HealthCheck, NextStep, STORE_ENTRIES};
 use crate::bao::{SealStatus, VoterState};
 use crate::check::Findings;
 use crate::check::reachable::NO_LEADER;
-use crate::context::Result;
 use crate::context::{
-    Cure, Fault, Keys, MemberSurvey, Problem, ProcessState, RaftLog, Situation, Survey,
+    Cure, Fault, Keys, MemberSurvey, Problem, ProcessState, RaftLog, Result, Situation, Survey,
     UNSEALED_TWICE, diagnose,
 };
 use crate::model::{CheckStatus, Finding, counted, parse_version, quote};

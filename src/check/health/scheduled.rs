@@ -3,8 +3,7 @@
 use std::path::Path;
 
 use crate::check::{Findings, SnapshotFile};
-use crate::context::Keys;
-use crate::context::{Result, blocking};
+use crate::context::{Keys, Result, blocking};
 use crate::model::{CheckStatus, SilentMeter};
 use crate::platform::host::check_timer;
 

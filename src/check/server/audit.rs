@@ -9,9 +9,8 @@ use std::collections::BTreeMap;
 use super::AUDIT_HINT;
 use crate::bao::{AuditDevice, SealStatus};
 use crate::check::Findings;
-use crate::context::Keys;
 use crate::context::sealed_source::SealedData;
-use crate::context::{Context, Result};
+use crate::context::{Context, Keys, Result};
 use crate::model::counted;
 use crate::model::{StorageKind, parse_version};
 

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use crate::action::unseal_members;
 use crate::attach::can_ask;
-use crate::context::Context;
-use crate::context::{ConnectionResult, FOLLOW_LIMIT, Keys, Problem, Survey, diagnose};
+use crate::context::{ConnectionResult, Context, FOLLOW_LIMIT, Keys, Problem, Survey, diagnose};
 use crate::event::{Answer, Confirmation, Question};
 use crate::journal::Armed;
 use crate::model::Impact;

@@ -8,8 +8,7 @@ use super::{
     CopyContents, Descent, Remaining, find_run_in, find_run_of, list_lasting_files,
     list_run_directories, name_run_snapshots,
 };
-use crate::context::{Context, Result, blocking};
-use crate::context::{GivenUpFiles, KnownBackup, ensure};
+use crate::context::{Context, GivenUpFiles, KnownBackup, Result, blocking, ensure};
 use crate::files::rename;
 use crate::storage::SnapshotReader;
 use crate::storage::key::is_of_clients;

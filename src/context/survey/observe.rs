@@ -15,8 +15,9 @@ use super::{
     Connection, ConnectionResult, LeaderView, MemberSurvey, ProcessState, Survey, is_same_address,
 };
 use crate::bao::{self, Health, Node, RaftServer, VoterState, lookup};
-use crate::context::{Context, Result};
-use crate::context::{KnownBackup, RaftLog, ask_quorum, diagnose, is_false_leader};
+use crate::context::{
+    Context, KnownBackup, RaftLog, Result, ask_quorum, diagnose, is_false_leader,
+};
 use crate::model::strip_scheme;
 use crate::platform::Repairs;
 use crate::storage::{StorageError, StoreLabel};

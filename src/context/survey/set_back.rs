@@ -2,8 +2,7 @@
 
 use super::observe::LOG_LINES;
 use crate::bao::SealStatus;
-use crate::context::own_lock;
-use crate::context::{Context, Result};
+use crate::context::{Context, Result, own_lock};
 use crate::model::StorageKind;
 
 /// The words of a server that finds the migration lock.

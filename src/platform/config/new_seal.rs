@@ -8,8 +8,7 @@ use super::edits::{TextEdits, edit_json};
 use super::hcl::{Block, Object, is_json, is_true};
 use super::quote;
 use super::seal::{SEAL, has_credentials, is_active};
-use crate::platform::ServerChange;
-use crate::platform::{Error, NewSeal, Result, SealStage, TransitAccess};
+use crate::platform::{Error, NewSeal, Result, SealStage, ServerChange, TransitAccess};
 
 /// The type of the seal that takes unseal shares.
 pub(crate) const SHAMIR: &str = "shamir";

@@ -13,8 +13,7 @@ use super::supervisor::find_supervisors;
 use super::text_files::read_short_file;
 use super::unit::{Unit, find_property};
 use crate::model::{CheckStatus, Finding};
-use crate::platform::Result;
-use crate::platform::ServerChange;
+use crate::platform::{Result, ServerChange};
 
 /// Directories and files with commands that the machine runs by itself.
 const PLACES: [&str; 4] = [

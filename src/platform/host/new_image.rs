@@ -9,9 +9,8 @@ use super::container::{ComposeService, Container};
 use super::installation::Runner;
 use super::platform::HostPlatform;
 use crate::files;
-use crate::platform::ServerChange;
 use crate::platform::image::change_image;
-use crate::platform::{Platform, Result, refused};
+use crate::platform::{Platform, Result, ServerChange, refused};
 
 /// The file of the [`Replacement`] in the run's directory.
 pub(super) const REPLACEMENT: &str = "next-container";

@@ -17,8 +17,9 @@ use crate::model::{Finding, Meter};
 use crate::platform::config::{change_seals, list_seals};
 use crate::platform::next_start::read_audit;
 use crate::platform::settings::{PlannedText, keep, name_of};
-use crate::platform::{NewSeal, Platform, Result, SwitchPlan, TransitAccess, bail};
-use crate::platform::{ServerChange, ServerSettings};
+use crate::platform::{
+    NewSeal, Platform, Result, ServerChange, ServerSettings, SwitchPlan, TransitAccess, bail,
+};
 
 /// Returns a configuration with this seal alone.
 pub(super) fn set_seal(text: &str, seal: &NewSeal) -> Result<String> {

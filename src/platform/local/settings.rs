@@ -9,8 +9,9 @@ use super::platform::LocalPlatform;
 use crate::journal::Armed;
 use crate::model::{Finding, Meter};
 use crate::platform::settings::{PlannedText, keep, name_of};
-use crate::platform::{NewSeal, Platform, Result, SwitchPlan, TransitAccess};
-use crate::platform::{ServerChange, ServerSettings};
+use crate::platform::{
+    NewSeal, Platform, Result, ServerChange, ServerSettings, SwitchPlan, TransitAccess,
+};
 
 impl LocalPlatform {
     /// Returns the stanzas of the seal before the run, now, and after a change.

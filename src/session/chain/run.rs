@@ -47,7 +47,9 @@ pub(crate) struct ChainRun {
 impl ChainRun {
     pub(super) fn new(id: Uuid, state: State, journal: PathBuf) -> Self {
         let loaded = state.runbook().and_then(|it| Loaded::recorded(it).ok());
-        let plan = loaded.as_ref().map(|it| ExecutionPlan::new(&it.runbook));
+        let plan = loaded
+            .as_ref()
+            .map(|it| crate::plan::of_runbook(&it.runbook));
         let operation = plan.as_ref().map(ExecutionPlan::operation);
         let operation = operation.unwrap_or_else(|| operation::of_run(&state));
         Self {

@@ -75,7 +75,7 @@ impl Runs {
     /// Adds a run that has a backup, and has started the action that marks it.
     fn finish(&self, runbook: &str) -> Uuid {
         let run = self.start(runbook);
-        let plan = crate::engine::ExecutionPlan::new(&Loaded::named(runbook).unwrap().runbook);
+        let plan = crate::plan::of_runbook(&Loaded::named(runbook).unwrap().runbook);
         let marker = plan.operation().profile().marker;
         let action = plan.actions().find(|it| Some(it.kind) == marker).unwrap();
         let mut journal = Journal::open(&self.path(JOURNAL)).unwrap();

@@ -3,10 +3,9 @@
 use itertools::Itertools;
 
 use super::{Flow, Next, Planner, Status};
-use crate::context::Error;
 use crate::context::{
-    Diagnosis, EXAMINE_MEMBERS, FROM_BACKUP, GONE, LOSE_ENTRIES, LOSE_WRITES, Problem, Remedy,
-    RunArguments, Situation, Survey, TOKEN_OUT, diagnose,
+    Diagnosis, EXAMINE_MEMBERS, Error, FROM_BACKUP, GONE, LOSE_ENTRIES, LOSE_WRITES, Problem,
+    Remedy, RunArguments, Situation, Survey, TOKEN_OUT, diagnose,
 };
 use crate::model::UNTIL_ACTION;
 use crate::operation::RunKind;

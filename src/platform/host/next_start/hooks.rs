@@ -10,10 +10,9 @@ use zeroize::Zeroizing;
 
 use crate::bao::{Keys, decode_share};
 use crate::model::Finding;
-use crate::platform::Result;
-use crate::platform::ServerChange;
 use crate::platform::host::installation::{Installation, Runner};
 use crate::platform::host::text_files::read_short_file;
+use crate::platform::{Result, ServerChange};
 use crate::storage::shamir::combine_shares;
 
 /// The most texts that are read for one command.

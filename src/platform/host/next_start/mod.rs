@@ -17,10 +17,9 @@ use super::program::run_command;
 use super::unit::{Unit, find_property};
 use crate::bao::Keys;
 use crate::model::Finding;
-use crate::platform::ServerChange;
 use crate::platform::config::hcl::Object;
 use crate::platform::next_start::{FIND_UNWRITABLE, check_audit, list_written};
-use crate::platform::{Result, refused};
+use crate::platform::{Result, ServerChange, refused};
 
 const FIND_UNREADABLE: &str = r#"for file; do [ -r "$file" ] || echo "$file"; done"#;
 

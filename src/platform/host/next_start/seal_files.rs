@@ -7,12 +7,11 @@ use zeroize::Zeroizing;
 use super::hooks::{find_all, has_match, read_named};
 use crate::files::is_volatile;
 use crate::model::Finding;
-use crate::platform::Result;
-use crate::platform::ServerChange;
 use crate::platform::config::hcl::Object;
 use crate::platform::host::installation::{Installation, Runner};
 use crate::platform::host::text_files::read_short_file;
 use crate::platform::host::unit::{Unit, find_property, systemctl};
+use crate::platform::{Result, ServerChange};
 
 const ID: &str = "host-seal-file";
 /// The check of a new seal whose key a reboot removes. A run refuses it, unless it is accepted.

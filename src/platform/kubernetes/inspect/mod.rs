@@ -27,10 +27,9 @@ use self::template::{
     check_tmp, check_update_strategy,
 };
 use crate::model::Finding;
-use crate::platform::ServerChange;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::secrets::mounts::containers_with_fixed_key;
-use crate::platform::{Error, Result, Servers};
+use crate::platform::{Error, Result, ServerChange, Servers};
 
 /// Makes every check. One that fails is a finding too, and does not prevent the others.
 ///

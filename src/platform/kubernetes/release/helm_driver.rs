@@ -16,11 +16,12 @@ use super::record;
 use super::spec::ReleaseSpec;
 use super::target::ReleaseState;
 use crate::journal::Armed;
-use crate::platform::ServerChange;
 use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::pods::members::spec_replicas;
-use crate::platform::{AutomationControl, RaftSwitch, Result, Servers, bail, refused};
+use crate::platform::{
+    AutomationControl, RaftSwitch, Result, ServerChange, Servers, bail, refused,
+};
 
 /// An upgrade of the installed chart to other values, with the objects that it makes.
 pub(crate) struct UpgradePlan {

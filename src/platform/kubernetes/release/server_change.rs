@@ -8,12 +8,11 @@ use serde_json::{Value, json};
 use super::change::{CONFIG, IMAGE_TAG, config_value, find_config, is_on, set_values};
 use super::record::RevisionValues;
 use super::undo::copy_value;
-use crate::platform::ServerChange;
 use crate::platform::config::{ServerConfig, change_seals, has_raw_endpoint, list_seals};
 use crate::platform::image::{change_image, split_image, tag_of_version};
 use crate::platform::kubernetes::api::fields::list;
 use crate::platform::kubernetes::pods::builder::secret_variable;
-use crate::platform::{Result, refused};
+use crate::platform::{Result, ServerChange, refused};
 
 /// Answers 200 on every unsealed member, while `sys/health` and `bao status` fail in a migration.
 const UNSEALED: &str = "/v1/sys/leader";

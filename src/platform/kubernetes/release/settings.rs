@@ -30,9 +30,9 @@ use crate::platform::kubernetes::pods::scratch;
 use crate::platform::next_start::{FIND_UNWRITABLE, check_audit, list_written, read_audit};
 use crate::platform::settings::{keep, name_of, recall};
 use crate::platform::{
-    NewSeal, Platform, Result, RollbackKeeper, SwitchPlan, TransitAccess, bail, refused,
+    NewSeal, Platform, Result, RollbackKeeper, ServerChange, ServerSettings, SwitchPlan,
+    TransitAccess, bail, refused,
 };
-use crate::platform::{ServerChange, ServerSettings};
 
 const READ_AT_TRANSIT: &str = include_str!("read_at_transit.sh");
 

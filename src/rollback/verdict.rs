@@ -1,9 +1,9 @@
 //! Makes the checks of a rollback without starting one, for `history`.
 
-use super::{Engine, Error};
-use crate::action::lost_writes;
-use crate::action::previous_release;
+use super::Rollback;
+use crate::action::{lost_writes, previous_release};
 use crate::context::{self, Keys};
+use crate::engine::Error;
 use crate::platform;
 
 /// The result of the checks that a rollback makes before its question.
@@ -28,9 +28,9 @@ impl From<context::Error> for RollbackVerdict {
     }
 }
 
-impl Engine<'_> {
+impl Rollback<'_> {
     /// Checks the rollback of a finished run. It needs no lock, and no journal but the context's state.
-    pub(crate) async fn check_rollback(&self) -> RollbackVerdict {
+    pub(crate) async fn check(&self) -> RollbackVerdict {
         self.pass_checks()
             .await
             .err()
@@ -38,7 +38,7 @@ impl Engine<'_> {
     }
 
     async fn pass_checks(&self) -> Result<(), RollbackVerdict> {
-        let ctx = &self.observing_context();
+        let ctx = &self.engine.observing_context();
         previous_release::check_revision(ctx).await?;
         if Keys::of_source(ctx).await.is_err() {
             return Err(RollbackVerdict::Unchecked(

@@ -3,8 +3,6 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::action::ActionSpec;
-
 /// A task for the operator, which no action does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -18,20 +16,6 @@ pub enum ManualStep {
 }
 
 impl ManualStep {
-    /// Returns the task that an action of an earlier runbook stands for.
-    pub(super) fn of(action: &ActionSpec) -> Option<Self> {
-        let ActionSpec::Part { part } = action else {
-            return None;
-        };
-        // The trial of the new members tests their `network`.
-        match &**part {
-            "volume-backup" => Some(Self::BackUpVolume),
-            "clients" => Some(Self::CheckClients),
-            "git" => Some(Self::UpdateGit),
-            _ => None,
-        }
-    }
-
     /// Tells the operator what to do. `None` where the platform needs nothing of it.
     pub fn instruction(self, platform: &str) -> Option<&'static str> {
         (platform == "kubernetes").then_some(match self {

@@ -1,6 +1,5 @@
 //! How far a run has come, by its journal alone.
 
-use crate::action::Property;
 use crate::journal::{Phase, State};
 use crate::model::Impact;
 
@@ -10,6 +9,7 @@ const COMMAND: &str = "command";
 pub(crate) struct Started {
     pub(crate) kind: &'static str,
     pub(crate) impact: Impact,
+    pub(crate) is_harmless: bool,
     pub(crate) is_undone: bool,
 }
 
@@ -31,13 +31,13 @@ impl Progress<'_> {
 
     /// True if the run did more than back up and restore on trial.
     pub(crate) fn has_changed_target(&self) -> bool {
-        self.changes().any(|it| !Property::Harmless.is_of(it.kind))
+        self.changes().any(|it| !it.is_harmless)
     }
 
     /// The same, apart from the programs of the runbook.
-    pub(super) fn has_changed_target_itself(&self) -> bool {
+    pub(crate) fn has_changed_target_itself(&self) -> bool {
         let mut own = self.changes().filter(|it| it.kind != COMMAND);
-        own.any(|it| !Property::Harmless.is_of(it.kind))
+        own.any(|it| !it.is_harmless)
     }
 
     /// True if a program of the runbook may have changed something, and is not undone.
@@ -46,7 +46,7 @@ impl Progress<'_> {
     }
 
     /// True if the run has opened its cluster to clients. `at_cutover` holds while it does that.
-    pub(super) fn is_cluster_open(&self, at_cutover: bool) -> bool {
+    pub(crate) fn is_cluster_open(&self, at_cutover: bool) -> bool {
         let state = self.state;
         match state.phase() {
             Phase::Serving => true,
@@ -58,7 +58,7 @@ impl Progress<'_> {
     }
 
     /// Describes a run that has changed no server.
-    pub(super) fn describe_no_change(&self) -> &'static str {
+    pub(crate) fn describe_no_change(&self) -> &'static str {
         if platform_of(self.state) == "kubernetes" && self.state.spans().iter().any(|it| it.ok) {
             "nothing on the server; the run has a journal, with a copy and a Lease in the namespace"
         } else {
@@ -68,6 +68,6 @@ impl Progress<'_> {
 }
 
 /// Returns the name of the run's platform.
-pub(super) fn platform_of(state: &State) -> &str {
+pub(crate) fn platform_of(state: &State) -> &str {
     state.header().map_or("", |it| &it.target.platform)
 }

@@ -5,23 +5,9 @@ use std::collections::BTreeMap;
 use async_trait::async_trait;
 use serde_json::Value;
 
-use crate::context::{Context, Result};
-use crate::context::{EstimateBuilder, Fact, Readiness};
+use crate::context::{Context, EstimateBuilder, Fact, Readiness, Result};
 use crate::event::Confirmation;
 use crate::journal::Armed;
-
-/// Formats the calls of a dry run, one per line; variables stand in braces.
-///
-/// After `if CONDITION =>` there are none unless it holds.
-macro_rules! calls {
-    (if $applies:expr => $($call:literal),* $(,)?) => {
-        if $applies { vec![$(format!($call)),*] } else { Vec::new() }
-    };
-    ($($call:literal),* $(,)?) => {
-        vec![$(format!($call)),*]
-    };
-}
-pub(super) use calls;
 
 /// One action of a step.
 ///

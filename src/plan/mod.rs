@@ -1,0 +1,86 @@
+//! Makes the whole plan of a run, of a cleanup and of a landing, from the table of actions.
+//!
+//! The engine carries out what is in a plan, and knows no action by itself.
+
+mod cleanup;
+mod closing;
+
+use std::time::Duration;
+
+pub(crate) use self::cleanup::{CLEANUP_TITLE, CleanupScope, RunSecrets, of_cleanup};
+pub(crate) use self::closing::keep_writes;
+use crate::action::ReturnToSource;
+use crate::contract::{Action, ActionKind};
+use crate::engine::{ExecutionPlan, Step, StepAction};
+use crate::journal::{LAND, RETURN_TO_SOURCE};
+use crate::model::Impact;
+use crate::operation;
+use crate::runbook::{self, Runbook};
+
+/// The title of the step of a landing.
+pub(crate) const LANDING_TITLE: &str = "Return the release to Flux or Argo CD";
+
+/// Creates the plan of a runbook. That of a single voter has nothing that is only for followers.
+pub fn of_runbook(runbook: &Runbook) -> ExecutionPlan {
+    let steps = runbook
+        .steps
+        .iter()
+        .map(|it| plan_step(it, runbook.replicas));
+    let mut steps: Vec<Step> = steps.filter(|it| !it.actions.is_empty()).collect();
+    // Once a member serves, another switch only adds members.
+    let actions = steps.iter_mut().flat_map(|step| &mut step.actions);
+    let later = actions.skip_while(|it| !it.inner.serves_clients());
+    for action in later.filter(|it| it.kind == "switch-to-raft") {
+        action.impact = Impact::Change;
+    }
+    let mut plan = ExecutionPlan::new(&runbook.name, steps, operation::of(runbook));
+    plan.after_run = closing::list_after_run(&plan);
+    plan.after_rollback = closing::list_after_rollback(&plan);
+    plan
+}
+
+fn plan_step(step: &runbook::Step, voters: u32) -> Step {
+    // The journal counts them as the runbook does.
+    let specs = step.actions.iter().enumerate();
+    let actions = specs
+        .filter(|(_, it)| voters > 1 || !it.needs_followers())
+        .map(|(index, it)| StepAction::new(&step.id, index, it.to_kind(), it.build(voters)));
+    Step {
+        id: step.id.clone(),
+        title: step.title.clone(),
+        rollback: step.rollback.clone(),
+        manual: step.manual.clone(),
+        actions: actions.collect(),
+    }
+}
+
+/// Creates the plan that returns the release of a finished run to Flux or Argo CD.
+pub(crate) fn of_landing(runbook: &Runbook, watch: Duration) -> ExecutionPlan {
+    // Its action follows those of a step of the runbook with the same name.
+    let index = runbook.step(LAND).map_or(0, |step| step.actions.len());
+    let kind = ActionKind::new(RETURN_TO_SOURCE, Impact::Change);
+    let action: Box<dyn Action> = Box::new(ReturnToSource { watch });
+    let actions = vec![StepAction::new(LAND, index, kind, action)];
+    of_one_step(
+        LAND,
+        LANDING_TITLE,
+        "`baoctl rollback` suspends them",
+        actions,
+    )
+}
+
+/// Creates the plan of a run whose runbook cannot be read.
+pub(crate) fn without_steps() -> ExecutionPlan {
+    ExecutionPlan::new("", Vec::new(), operation::PLAIN)
+}
+
+fn of_one_step(id: &str, title: &str, rollback: &str, actions: Vec<StepAction>) -> ExecutionPlan {
+    let step = Step {
+        id: id.to_owned(),
+        title: title.to_owned(),
+        rollback: rollback.to_owned(),
+        manual: Vec::new(),
+        actions,
+    };
+    ExecutionPlan::new(id, vec![step], operation::PLAIN)
+}

@@ -1,0 +1,43 @@
+//! Answers the engine's questions about the clients and their data.
+
+use async_trait::async_trait;
+
+use super::Rollback;
+use crate::action::{credentials, new_cluster};
+use crate::context::{self, Context};
+use crate::engine::{Engine, Result, RollbackOptions, RunOutcome, Safeguards};
+use crate::operation;
+
+/// The safeguards of each run on real servers.
+pub(crate) struct ClusterSafeguards;
+
+#[async_trait(?Send)]
+impl Safeguards for ClusterSafeguards {
+    async fn is_serving(&self, ctx: &Context) -> context::Result<bool> {
+        new_cluster::is_serving(ctx).await
+    }
+
+    async fn is_stopped(&self, ctx: &Context) -> context::Result<bool> {
+        new_cluster::is_stopped(ctx).await
+    }
+
+    async fn has_stayed_sealed(&self, ctx: &Context) -> context::Result<bool> {
+        new_cluster::has_stayed_sealed(ctx).await
+    }
+
+    async fn warn_of_outage(&self, ctx: &Context, seconds: Option<f64>) -> Option<String> {
+        credentials::warn_of_outage(ctx, seconds).await
+    }
+
+    fn find_faster_runbook(&self, name: &str) -> Option<&'static str> {
+        operation::faster_runbook(name)
+    }
+
+    async fn roll_back(
+        &self,
+        engine: &Engine<'_>,
+        options: &RollbackOptions,
+    ) -> Result<RunOutcome> {
+        Rollback::of(engine).undo_run(options).await
+    }
+}
