@@ -22,6 +22,8 @@ enum Command {
     /// List the built-in runbooks
     List,
     /// Print a built-in runbook, to read it or to start your own from it
+    ///
+    /// Comments at its end list the actions that baoctl adds to a run, to its rollback and to its cleanup.
     Show {
         /// Name of the runbook
         name: String,
@@ -51,7 +53,8 @@ pub(super) fn run(args: Args) -> Result<Exit> {
         Command::Show { name } => {
             let loaded = Loaded::resolve(&name);
             let loaded = loaded.or_exit(Exit::Usage, &["baoctl runbook list"])?;
-            return print_document(&loaded.text);
+            let added = crate::plan::describe_added_actions(&loaded.runbook);
+            return print_document(&(loaded.text + &added));
         }
         Command::Validate { file, json: true } => return validate_as_json(&file),
         Command::Validate { file, json: false } => {

@@ -5,7 +5,7 @@ use crate::action::cleanup::{
     RemoveLeftovers, RemoveMovedRaftFiles, RemoveSourceData,
 };
 use crate::action::{ActionSpec, DeleteRetiredKeys, RemoveKept};
-use crate::contract::{Action, ActionKind};
+use crate::contract::{Action, ActionKind, OldData, Profile};
 use crate::engine::{ExecutionPlan, StepAction};
 use crate::journal::{CLEANUP, KEEP_SNAPSHOT};
 use crate::model::Impact;
@@ -33,6 +33,21 @@ pub(crate) enum RunSecrets {
     /// The run's own, and a later run has changed the keys.
     Retired,
     OfOtherRun,
+}
+
+impl CleanupScope {
+    /// Returns the widest scope that a finished run of an operation has.
+    pub(super) fn of_whole_run(profile: &Profile) -> Self {
+        let keeps_data = matches!(profile.old_data, OldData::Absent | OldData::Kept);
+        Self {
+            keeps_data,
+            snapshot: Some(KeepSnapshot::default()),
+            last_copies: KeepLastCopies::new([].into(), !keeps_data, None),
+            secrets: RunSecrets::Own,
+            keeps_leftovers: false,
+            earlier_copies: None,
+        }
+    }
 }
 
 /// Creates the plan that removes the leftovers of a run.

@@ -4,11 +4,13 @@
 
 mod cleanup;
 mod closing;
+mod outline;
 
 use std::time::Duration;
 
 pub(crate) use self::cleanup::{CLEANUP_TITLE, CleanupScope, RunSecrets, of_cleanup};
 pub(crate) use self::closing::keep_writes;
+pub(crate) use self::outline::describe_added_actions;
 use crate::action::ReturnToSource;
 use crate::contract::{Action, ActionKind};
 use crate::engine::{ExecutionPlan, Step, StepAction};
