@@ -5,6 +5,7 @@
 version: 1
 name: join-host
 title: One more voter for a Raft cluster, on this machine
+operation: join
 replicas: 1
 steps:
   - id: check

@@ -6,6 +6,7 @@
 version: 1
 name: migrate-host
 title: File storage to Raft on the same machine
+operation: migrate-raft
 replicas: 1
 steps:
   - id: backup

@@ -6,6 +6,7 @@
 version: 1
 name: migrate-raft-direct
 title: File storage to Raft by a written store
+operation: migrate-raft
 replicas: 3
 steps:
   - id: backup

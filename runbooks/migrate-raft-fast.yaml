@@ -5,6 +5,7 @@
 version: 1
 name: migrate-raft-fast
 title: File storage to Raft, restore before join
+operation: migrate-raft
 replicas: 3
 steps:
   - id: backup

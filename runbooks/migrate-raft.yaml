@@ -6,6 +6,7 @@
 version: 1
 name: migrate-raft
 title: File storage to Raft, join before restore
+operation: migrate-raft
 replicas: 3
 steps:
   - id: backup

@@ -5,6 +5,7 @@
 version: 1
 name: migrate-seal
 title: Another seal for a cluster on Raft
+operation: migrate-seal
 replicas: 3
 steps:
   - id: backup

@@ -6,6 +6,7 @@
 version: 1
 name: migrate-vault
 title: A Vault or an OpenBao to an OpenBao release beside it
+operation: migrate-vault
 replicas: 3
 steps:
   - id: backup

@@ -6,6 +6,7 @@
 version: 1
 name: operator-migrate
 title: File storage to Raft with `bao operator migrate`, offline
+operation: migrate-raft
 replicas: 3
 steps:
   - id: backup

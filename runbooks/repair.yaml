@@ -5,6 +5,7 @@
 version: 1
 name: repair
 title: Repair of broken members or of a lost quorum
+operation: repair
 replicas: 3
 steps:
   - id: diagnose

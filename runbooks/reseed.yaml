@@ -6,6 +6,7 @@
 version: 1
 name: reseed
 title: A new Raft cluster with new keys and no data, filled by your Jobs
+operation: reseed
 replicas: 3
 steps:
   - id: backup

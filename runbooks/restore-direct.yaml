@@ -5,6 +5,7 @@
 version: 1
 name: restore-direct
 title: Raft snapshot to an empty release by a written store
+operation: restore
 replicas: 3
 steps:
   - id: check

@@ -5,6 +5,7 @@
 version: 1
 name: restore-host
 title: Raft snapshot to the empty server of this machine
+operation: restore
 replicas: 1
 steps:
   - id: check

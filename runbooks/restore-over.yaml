@@ -5,6 +5,7 @@
 version: 1
 name: restore-over
 title: Restore of a snapshot over a cluster that has data
+operation: restore-overwrite
 replicas: 3
 steps:
   - id: plan

@@ -5,6 +5,7 @@
 version: 1
 name: restore-snapshot
 title: Raft snapshot to an empty release, join before restore
+operation: restore
 replicas: 3
 steps:
   - id: check

@@ -5,6 +5,7 @@
 version: 1
 name: rotate-keys
 title: New unseal or recovery keys for a cluster on Raft
+operation: rotate-keys
 replicas: 3
 steps:
   - id: backup

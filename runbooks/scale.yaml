@@ -5,6 +5,7 @@
 version: 1
 name: scale
 title: More voters for a release on Raft
+operation: scale
 replicas: 3
 steps:
   - id: backup

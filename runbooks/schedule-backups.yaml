@@ -5,6 +5,7 @@
 version: 1
 name: schedule-backups
 title: A schedule of backups
+operation: backup-schedule
 replicas: 3
 steps:
   - id: schedule

@@ -5,6 +5,7 @@
 version: 1
 name: upgrade
 title: A newer OpenBao for a cluster on Raft
+operation: upgrade
 replicas: 3
 steps:
   - id: backup

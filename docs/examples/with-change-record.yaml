@@ -5,6 +5,7 @@
 version: 1
 name: with-change-record
 title: File storage to Raft, with a change record and an approval
+operation: migrate-raft
 replicas: 3
 steps:
   - id: backup

@@ -176,7 +176,7 @@ kinds! { |voters|
         => copy_sealed_data::CopySealedData { include_raft_tls },
         Prerequisite("write-migration-lock", "a server could start and change the data");
 
-    StopSource {}: STOP_SOURCE, Outage, Ordered, [Single] => stop_source::StopSource,
+    StopSource {}: "stop-source", Outage, Ordered, [Single] => stop_source::StopSource,
         Prerequisite("copy-sealed-data", "its data must be safe first"),
         Deadline("unseal: {key: old}", "two servers would act on the same leases");
 

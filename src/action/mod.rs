@@ -78,9 +78,7 @@ pub use return_to_source::ReturnToSource;
 pub(crate) use schedule::{plan_commit, plan_schedule};
 pub use spec::ActionSpec;
 pub(crate) use spec::STOP_OTHER_CLUSTER;
-pub use spec::{
-    ADD_MEMBERS, DeclaredImpact, JOIN_CLUSTER, Key, Members, RollTo, STOP_SOURCE, STORE_KEYS,
-};
+pub use spec::{ADD_MEMBERS, DeclaredImpact, JOIN_CLUSTER, Key, Members, RollTo, STORE_KEYS};
 pub(crate) use support::backup_test::verify_backup;
 pub(crate) use support::previous_release;
 pub use support::program::OUTPUT_DIRECTORY;

@@ -291,7 +291,5 @@ pub enum Key {
 
 pub use crate::context::{ADD_MEMBERS, JOIN_CLUSTER, STORE_KEYS};
 
-/// The kind of action that only a run with a source of another release has.
-pub const STOP_SOURCE: &str = "stop-source";
 /// The kind of action that stops a cluster which runs without the old data.
 pub(crate) const STOP_OTHER_CLUSTER: &str = "stop-other-cluster";

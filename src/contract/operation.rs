@@ -1,7 +1,12 @@
 //! The interface between an operation and the layers that run it.
 
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
 use super::Progress;
-use crate::context::{CheckGroup, DataOrigin};
+use crate::context::{
+    ADD_MEMBERS, CheckGroup, DataOrigin, EXAMINE_MEMBERS, JOIN_CLUSTER, PLAN_OVERWRITE, STORE_KEYS,
+};
 use crate::journal::State;
 use crate::model::Syntax;
 
@@ -55,19 +60,15 @@ pub(crate) struct Profile {
 }
 
 impl Profile {
-    /// Returns the profile of an operation that changes a cluster on Raft by the action `kind`.
-    pub(crate) const fn of_request(
-        purpose: &'static str,
-        command: &'static Command,
-        kind: &'static str,
-    ) -> Self {
+    /// Returns the profile of an operation that changes a cluster on Raft by its marker.
+    pub(crate) const fn of_request(purpose: &'static str, command: &'static Command) -> Self {
         Self {
             purpose,
             command,
-            marker: Some(kind),
+            marker: Some(command.kind.marker()),
             origin: DataOrigin::Cluster,
             checks: &[CheckGroup::Request, CheckGroup::Repository],
-            consent: Some(kind),
+            consent: Some(command.kind.marker()),
             starts_raft: None,
             old_data: OldData::Kept,
         }
@@ -189,12 +190,15 @@ pub(crate) enum Service {
     Raft,
 }
 
-/// Kind of a run. Each has its own command.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// The operation of a run. Each has its own command.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
 pub enum RunKind {
-    /// Moves the data of a server to Raft, or follows a runbook without a migration.
+    /// Moves the data of a server to Raft.
+    #[serde(rename = "migrate-raft")]
     Migrate,
     /// Moves the data of a HashiCorp Vault to an empty release beside it.
+    #[serde(rename = "migrate-vault")]
     Vault,
     /// Restores a Raft snapshot into empty members.
     Restore,
@@ -213,7 +217,50 @@ pub enum RunKind {
     /// Repairs a broken member or a lost quorum.
     Repair,
     /// Restores a snapshot over a cluster that has data.
+    #[serde(rename = "restore-overwrite")]
     Overwrite,
     /// Sets up or removes a schedule of backups.
+    #[serde(rename = "backup-schedule")]
     Schedule,
+}
+
+impl RunKind {
+    /// All operations. Each takes precedence over those after it, whose marker it may also have.
+    const BY_PRECEDENCE: [Self; 12] = [
+        Self::Schedule,
+        Self::Overwrite,
+        Self::Repair,
+        Self::Vault,
+        Self::Restore,
+        Self::Reseed,
+        Self::Scale,
+        Self::Join,
+        Self::MigrateSeal,
+        Self::RotateKeys,
+        Self::Upgrade,
+        Self::Migrate,
+    ];
+
+    /// Returns the kind of action that each runbook of the operation has.
+    pub(crate) const fn marker(self) -> &'static str {
+        match self {
+            Self::Migrate => "seal-source",
+            Self::Vault => "stop-source",
+            Self::Restore => "prepare-snapshot",
+            Self::Reseed => STORE_KEYS,
+            Self::Scale => ADD_MEMBERS,
+            Self::Join => JOIN_CLUSTER,
+            Self::MigrateSeal => "add-seal",
+            Self::RotateKeys => "make-keys",
+            Self::Upgrade => "set-version",
+            Self::Repair => EXAMINE_MEMBERS,
+            Self::Overwrite => PLAN_OVERWRITE,
+            Self::Schedule => "write-schedule",
+        }
+    }
+
+    /// Returns the operation that these kinds of action carry out; `None` without any marker.
+    pub(crate) fn of_actions(has: impl Fn(&str) -> bool) -> Option<Self> {
+        Self::BY_PRECEDENCE.into_iter().find(|it| has(it.marker()))
+    }
 }

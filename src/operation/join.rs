@@ -1,7 +1,7 @@
 //! `baoctl join`: an empty server becomes a member of a cluster on other machines.
 
 use super::{Command, OldData, Operation, Profile, Progress, RunKind, Service};
-use crate::context::{CheckGroup, DataOrigin, JOIN_CLUSTER, JoiningServer, fact};
+use crate::context::{CheckGroup, DataOrigin, JOIN_CLUSTER};
 use crate::journal::{Phase, State};
 
 pub(super) const COMMAND: Command = Command {
@@ -13,15 +13,17 @@ pub(super) struct Join;
 
 impl Operation for Join {
     fn profile(&self) -> &'static Profile {
-        &Profile {
-            purpose: "lets a server join a cluster",
-            command: &COMMAND,
-            marker: Some(JOIN_CLUSTER),
-            origin: DataOrigin::Cluster,
-            checks: &[CheckGroup::Platform, CheckGroup::JoiningServer],
-            consent: None,
-            starts_raft: Some(JOIN_CLUSTER),
-            old_data: OldData::Absent,
+        const {
+            &Profile {
+                purpose: "lets a server join a cluster",
+                command: &COMMAND,
+                marker: Some(COMMAND.kind.marker()),
+                origin: DataOrigin::Cluster,
+                checks: &[CheckGroup::Platform, CheckGroup::JoiningServer],
+                consent: None,
+                starts_raft: Some(JOIN_CLUSTER),
+                old_data: OldData::Absent,
+            }
         }
     }
 

@@ -10,7 +10,7 @@ pub(super) struct RotateKeys;
 
 impl Operation for RotateKeys {
     fn profile(&self) -> &'static Profile {
-        const { &Profile::of_request("replaces the keys of a cluster", &COMMAND, "make-keys") }
+        const { &Profile::of_request("replaces the keys of a cluster", &COMMAND) }
     }
 
     fn service_before(&self, state: &State) -> Service {

@@ -16,7 +16,7 @@ pub(super) const COMMAND: Command = Command {
 pub(super) const PROFILE: Profile = Profile {
     purpose: "moves the data of a server",
     command: &COMMAND,
-    marker: Some("seal-source"),
+    marker: Some(COMMAND.kind.marker()),
     origin: DataOrigin::Server,
     checks: &[
         CheckGroup::Platform,

@@ -1,6 +1,6 @@
 //! What a run means, one file per operation. The layers above ask it, and infer nothing.
 //!
-//! An action of the runbook marks its operation, so a journal records nothing more than the runbook.
+//! A runbook names its operation, so a journal records nothing more than the runbook.
 
 mod join;
 mod keys;
@@ -37,6 +37,23 @@ impl RunKind {
         of(runbook).profile().command.kind
     }
 
+    fn operation(self) -> &'static dyn Operation {
+        match self {
+            Self::Migrate => &migrate::MIGRATE,
+            Self::Vault => &vault::VAULT,
+            Self::Restore => &restore::Restore,
+            Self::Reseed => &reseed::RESEED,
+            Self::Scale => &scale::Scale,
+            Self::Join => &join::Join,
+            Self::MigrateSeal => &seal::MigrateSeal,
+            Self::RotateKeys => &keys::RotateKeys,
+            Self::Upgrade => &upgrade::Upgrade,
+            Self::Repair => &repair::Repair,
+            Self::Overwrite => &overwrite::Overwrite,
+            Self::Schedule => &schedule::ScheduleBackups,
+        }
+    }
+
     pub(crate) const fn details(self) -> &'static Command {
         match self {
             Self::Migrate => &migrate::COMMAND,
@@ -68,39 +85,21 @@ impl RunKind {
 /// The operation of a plan that changes no member.
 pub(crate) const PLAIN: &dyn Operation = &plain::Plain;
 
-/// The operations with a marker. Those before the migration seal a source too.
-const MARKED: [&dyn Operation; 12] = [
-    &schedule::ScheduleBackups,
-    &overwrite::Overwrite,
-    &repair::Repair,
-    &vault::VAULT,
-    &restore::Restore,
-    &reseed::RESEED,
-    &scale::Scale,
-    &join::Join,
-    &seal::MigrateSeal,
-    &keys::RotateKeys,
-    &upgrade::Upgrade,
-    &migrate::MIGRATE,
-];
-
-/// Returns the operation of the runbook that has these kinds of action.
-pub(crate) fn find(has: impl Fn(&str) -> bool) -> &'static dyn Operation {
-    let is_marked = |it: &&dyn Operation| it.profile().marker.is_some_and(&has);
-    MARKED.into_iter().find(is_marked).unwrap_or(PLAIN)
-}
-
-/// Returns the operation of a runbook.
+/// Returns the operation of a runbook. Without the field `operation`, its actions decide.
 pub(crate) fn of(runbook: &Runbook) -> &'static dyn Operation {
-    let kinds: Vec<&str> = list_kinds(runbook).collect();
-    find(|kind| kinds.contains(&kind))
+    let guess = || RunKind::of_actions(|kind| has(runbook, kind));
+    runbook
+        .operation
+        .or_else(guess)
+        .map_or(PLAIN, RunKind::operation)
 }
 
 /// Returns the operation of a recorded run; by its actions if its runbook cannot be read.
 pub(crate) fn of_run(state: &State) -> &'static dyn Operation {
     match state.runbook().map(Loaded::recorded) {
         Some(Ok(loaded)) => of(&loaded.runbook),
-        _ => find(|kind| state.count_intents(kind) > 0),
+        _ => RunKind::of_actions(|kind| state.count_intents(kind) > 0)
+            .map_or(PLAIN, RunKind::operation),
     }
 }
 
@@ -120,15 +119,16 @@ pub(crate) fn inform(runbook: &Runbook, ctx: Context) -> Context {
         planned_origin: profile.origin,
         checks: profile.checks,
         kinds: list_kinds(runbook).collect(),
-        children: find_children(|kind| has(runbook, kind)),
+        children: find_children(runbook),
         stops_other_cluster: has(runbook, STOP_OTHER_CLUSTER),
         ..ctx
     }
 }
 
-/// Returns how the runbook with these kinds of action treats child namespaces.
-pub(crate) fn find_children(has: impl Fn(&str) -> bool) -> ChildNamespaces {
-    match find(&has).profile().old_data {
+/// Returns how a runbook treats child namespaces.
+fn find_children(runbook: &Runbook) -> ChildNamespaces {
+    let has = |kind| has(runbook, kind);
+    match of(runbook).profile().old_data {
         OldData::Replaced if has("move-namespaces") || has("write-store") => ChildNamespaces::Moved,
         OldData::Replaced => ChildNamespaces::Broken,
         OldData::Abandoned | OldData::Absent | OldData::Kept => ChildNamespaces::LeftBehind,

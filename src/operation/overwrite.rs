@@ -3,7 +3,7 @@
 use super::repair::{Repair, list_given_up};
 use super::restore::Restore;
 use super::{Command, Operation, Profile, Progress, RunKind, Service};
-use crate::context::{CheckGroup, GIVE_UP_DATA, OverwritePlan, PLAN_OVERWRITE, fact};
+use crate::context::{CheckGroup, GIVE_UP_DATA, OverwritePlan, fact};
 use crate::journal::{Phase, State};
 
 pub(super) const COMMAND: Command = Command {
@@ -19,7 +19,7 @@ impl Operation for Overwrite {
             &Profile {
                 checks: &[CheckGroup::Server],
                 consent: Some(GIVE_UP_DATA),
-                ..Profile::of_request("overwrites the data of a cluster", &COMMAND, PLAN_OVERWRITE)
+                ..Profile::of_request("overwrites the data of a cluster", &COMMAND)
             }
         }
     }

@@ -2,8 +2,8 @@
 
 use super::{Command, Operation, Profile, Progress, RunKind, Service};
 use crate::context::{
-    Achievement, CheckGroup, ChosenStore, Diagnosis, EXAMINE_MEMBERS, EndedToken, GivenUpFiles,
-    RunArguments, describe_damage, fact,
+    Achievement, CheckGroup, ChosenStore, Diagnosis, EndedToken, GivenUpFiles, RunArguments,
+    describe_damage, fact,
 };
 use crate::journal::State;
 
@@ -17,7 +17,7 @@ impl Operation for Repair {
             &Profile {
                 checks: &[CheckGroup::Server],
                 consent: Some("save-stores"),
-                ..Profile::of_request("repairs a cluster", &COMMAND, EXAMINE_MEMBERS)
+                ..Profile::of_request("repairs a cluster", &COMMAND)
             }
         }
     }

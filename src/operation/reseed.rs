@@ -17,7 +17,7 @@ pub(super) const RESEED: SourceOperation = SourceOperation {
     profile: &Profile {
         purpose: "starts an empty cluster with new keys",
         command: &COMMAND,
-        marker: Some(STORE_KEYS),
+        marker: Some(COMMAND.kind.marker()),
         old_data: OldData::Abandoned,
         ..migrate::PROFILE
     },

@@ -16,19 +16,21 @@ pub(super) struct Restore;
 
 impl Operation for Restore {
     fn profile(&self) -> &'static Profile {
-        &Profile {
-            purpose: "restores a snapshot",
-            command: &COMMAND,
-            marker: Some("prepare-snapshot"),
-            origin: DataOrigin::Snapshot,
-            checks: &[
-                CheckGroup::Platform,
-                CheckGroup::Repository,
-                CheckGroup::Snapshot,
-            ],
-            consent: Some("prepare-snapshot"),
-            starts_raft: Some("switch-to-raft"),
-            old_data: OldData::Replaced,
+        const {
+            &Profile {
+                purpose: "restores a snapshot",
+                command: &COMMAND,
+                marker: Some(COMMAND.kind.marker()),
+                origin: DataOrigin::Snapshot,
+                checks: &[
+                    CheckGroup::Platform,
+                    CheckGroup::Repository,
+                    CheckGroup::Snapshot,
+                ],
+                consent: Some("prepare-snapshot"),
+                starts_raft: Some("switch-to-raft"),
+                old_data: OldData::Replaced,
+            }
         }
     }
 

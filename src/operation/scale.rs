@@ -18,19 +18,21 @@ pub(super) struct Scale;
 
 impl Operation for Scale {
     fn profile(&self) -> &'static Profile {
-        &Profile {
-            purpose: "adds members to a cluster",
-            command: &COMMAND,
-            marker: Some(ADD_MEMBERS),
-            origin: DataOrigin::Cluster,
-            checks: &[
-                CheckGroup::PlatformWithKey,
-                CheckGroup::Repository,
-                CheckGroup::NewMembers,
-            ],
-            consent: None,
-            starts_raft: Some(ADD_MEMBERS),
-            old_data: OldData::Kept,
+        const {
+            &Profile {
+                purpose: "adds members to a cluster",
+                command: &COMMAND,
+                marker: Some(COMMAND.kind.marker()),
+                origin: DataOrigin::Cluster,
+                checks: &[
+                    CheckGroup::PlatformWithKey,
+                    CheckGroup::Repository,
+                    CheckGroup::NewMembers,
+                ],
+                consent: None,
+                starts_raft: Some(ADD_MEMBERS),
+                old_data: OldData::Kept,
+            }
         }
     }
 

@@ -17,7 +17,7 @@ impl Operation for ScheduleBackups {
         const {
             &Profile {
                 checks: &[],
-                ..Profile::of_request("schedules backups", &COMMAND, "write-schedule")
+                ..Profile::of_request("schedules backups", &COMMAND)
             }
         }
     }

@@ -10,7 +10,7 @@ pub(super) struct MigrateSeal;
 
 impl Operation for MigrateSeal {
     fn profile(&self) -> &'static Profile {
-        const { &Profile::of_request("changes the seal of a cluster", &COMMAND, "add-seal") }
+        const { &Profile::of_request("changes the seal of a cluster", &COMMAND) }
     }
 
     fn service_before(&self, state: &State) -> Service {

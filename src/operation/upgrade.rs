@@ -10,7 +10,7 @@ pub(super) struct Upgrade;
 
 impl Operation for Upgrade {
     fn profile(&self) -> &'static Profile {
-        const { &Profile::of_request("upgrades a cluster", &COMMAND, "set-version") }
+        const { &Profile::of_request("upgrades a cluster", &COMMAND) }
     }
 
     fn service_before(&self, state: &State) -> Service {

@@ -2,7 +2,6 @@
 
 use super::source::{self, SourceOperation};
 use super::{Command, Profile, RunKind, Service, migrate};
-use crate::action::STOP_SOURCE;
 use crate::context::{CheckGroup, DataOrigin, ExternalStorage, Source, fact};
 use crate::journal::State;
 use crate::model::StorageKind;
@@ -19,7 +18,7 @@ pub(super) const VAULT: SourceOperation = SourceOperation {
     profile: &Profile {
         purpose: "moves the data of a HashiCorp Vault",
         command: &COMMAND,
-        marker: Some(STOP_SOURCE),
+        marker: Some(COMMAND.kind.marker()),
         origin: DataOrigin::OtherRelease,
         checks: &[
             CheckGroup::Platform,

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::action::ActionSpec;
-use crate::contract::ManualStep;
+use crate::contract::{ManualStep, RunKind};
 
 /// The version of the runbook format that this tool reads.
 pub const VERSION: u32 = 1;
@@ -22,6 +22,9 @@ pub struct Runbook {
     /// One line about what it does.
     #[schemars(length(min = 1))]
     pub title: String,
+    /// What a run of it means. Without it, the actions decide.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operation: Option<RunKind>,
     /// Voters of the cluster at the end; odd.
     #[schemars(range(min = 1))]
     pub replicas: u32,

@@ -10,7 +10,7 @@ use serde_saphyr::Spanned;
 
 use super::model::{Runbook, Step};
 use crate::action::ActionSpec;
-use crate::contract::ManualStep;
+use crate::contract::{ManualStep, RunKind};
 
 /// The version, which is read first: a later format may have any other fields.
 #[derive(Deserialize)]
@@ -25,9 +25,10 @@ pub(super) struct Counted {
 }
 
 /// The fields of a runbook and of a step.
-pub(super) const RUNBOOK: [&str; 5] = ["version", "name", "title", "replicas", "steps"];
+pub(super) const RUNBOOK: [&str; 6] = ["version", "name", "title", OPERATION, "replicas", "steps"];
 pub(super) const STEP: [&str; 5] = ["id", "title", "rollback", MANUAL, "actions"];
-/// The only field that may be left out.
+/// The fields that may be left out.
+pub(super) const OPERATION: &str = "operation";
 pub(super) const MANUAL: &str = "manual";
 
 /// A runbook with the positions of its fields.
@@ -37,6 +38,8 @@ pub(super) struct RawRunbook {
     version: u32,
     pub name: Spanned<String>,
     pub title: Spanned<String>,
+    #[serde(default)]
+    pub operation: Option<Spanned<RunKind>>,
     pub replicas: Spanned<u32>,
     pub steps: Spanned<Vec<RawStep>>,
 }
@@ -78,6 +81,7 @@ impl From<RawRunbook> for Runbook {
             version: raw.version,
             name: raw.name.value,
             title: raw.title.value,
+            operation: raw.operation.map(|it| it.value),
             replicas: raw.replicas.value,
             steps: raw.steps.value.into_iter().map(step).collect(),
         }

@@ -11,8 +11,8 @@ use serde::de::{
 use serde_saphyr::{Spanned, with_deserializer_from_str};
 
 use super::load::{TypeError, describe_error, missing, unknown};
-use super::raw::{MANUAL, RUNBOOK, RawAction, STEP};
-use crate::contract::ManualStep;
+use super::raw::{MANUAL, OPERATION, RUNBOOK, RawAction, STEP};
+use crate::contract::{ManualStep, RunKind};
 
 /// The errors that are listed.
 const MAX_ERRORS: usize = 20;
@@ -52,6 +52,7 @@ impl Parts<'_> {
         for text in ["name", "title"] {
             self.read::<String>(&[At::Key(text)]);
         }
+        self.read::<Option<RunKind>>(&[At::Key(OPERATION)]);
         self.read::<u32>(&[At::Key("replicas")]);
         for step in 0..self.count_items(&[At::Key("steps")]) {
             let within = |field| [At::Key("steps"), At::Item(step), At::Key(field)];
@@ -99,7 +100,9 @@ impl Parts<'_> {
             .collect();
         if errors.is_empty() {
             let has = |field| fields.value.keys().any(|name| name.value == field);
-            let absent = known.iter().filter(|it| **it != MANUAL && !has(**it));
+            let absent = known
+                .iter()
+                .filter(|it| ![MANUAL, OPERATION].contains(it) && !has(**it));
             errors.extend(absent.map(|field| (fields.referenced, missing(field))));
         }
         self.found.extend(errors);

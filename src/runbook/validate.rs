@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use serde_json::json;
 use serde_saphyr::{Location, Spanned};
 
 use super::error::{Findings, suggest};
@@ -11,7 +12,7 @@ use super::order::{check_counts, check_order};
 use super::parameters::check_parameters;
 use super::raw::RawRunbook;
 use crate::action::{ActionSpec, has_property};
-use crate::contract::Property;
+use crate::contract::{Property, RunKind};
 use crate::journal::CLEANUP;
 
 /// The most actions of a runbook, and the most steps.
@@ -44,6 +45,7 @@ pub(super) fn validate(runbook: &RawRunbook, directory: Option<&Path>, findings:
         return findings.error(runbook.steps.referenced, why);
     }
     check_texts(runbook, findings);
+    check_operation(runbook, &actions, findings);
     check_order(&actions, findings);
     check_counts(runbook.steps.referenced, &actions, findings);
     check_rewinds(runbook, &actions, findings);
@@ -92,6 +94,28 @@ fn check_name(field: &str, name: &Spanned<String>, findings: &mut Findings) {
 fn check_text(field: &str, text: &Spanned<String>, findings: &mut Findings) {
     if is_blank(&text.value) {
         findings.error(text.referenced, format!("`{field}` is empty"));
+    }
+}
+
+/// Reports an `operation` that the actions do not carry out: a run would get the wrong checks.
+fn check_operation(runbook: &RawRunbook, actions: &[LocatedAction], findings: &mut Findings) {
+    let Some(named) = &runbook.operation else {
+        return;
+    };
+    let find = |kind: &str| actions.iter().find(|it| it.kind() == kind);
+    let spell = |kind: RunKind| json!(kind).as_str().unwrap_or_default().to_owned();
+    let (own, marker) = (spell(named.value), named.value.marker());
+    if find(marker).is_none() {
+        let why = format!("`operation: {own}` needs the action `{marker}`");
+        return findings.error(named.referenced, why);
+    }
+    let other = RunKind::of_actions(|kind| find(kind).is_some()).filter(|it| *it != named.value);
+    if let Some((other, action)) = other.and_then(|it| Some((spell(it), find(it.marker())?))) {
+        let why = format!(
+            "`{}` belongs to `operation: {other}`, but this runbook has `operation: {own}`",
+            action.kind()
+        );
+        findings.error(action.at, why);
     }
 }
 

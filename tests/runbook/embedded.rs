@@ -1,8 +1,9 @@
 //! The built-in runbooks and the schema.
 
+use baoctl::contract::RunKind;
 use baoctl::journal::RunbookText;
 use baoctl::model::Impact;
-use baoctl::runbook::{EMBEDDED, Error, Loaded, Step, diff, schema};
+use baoctl::runbook::{EMBEDDED, Error, Loaded, Runbook, Step, diff, schema};
 
 #[test]
 fn built_in_runbooks_match_their_snapshots() {
@@ -10,6 +11,11 @@ fn built_in_runbooks_match_their_snapshots() {
         let loaded = Loaded::resolve(name).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(loaded.runbook.name, name);
         assert_eq!(loaded.text, text);
+        let unnamed = Runbook {
+            operation: None,
+            ..loaded.runbook.clone()
+        };
+        assert_eq!(loaded.runbook.operation, Some(RunKind::of(&unnamed)));
         // `bao operator migrate` and a join need no `init` and no restore.
         let first_once = text.contains("- init: {}").then_some("init");
         let is_once = |step: &&Step| step.actions.iter().any(|it| it.impact() == Impact::Once);

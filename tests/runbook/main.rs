@@ -13,3 +13,4 @@ mod embedded;
 mod errors;
 #[path = "../journal/common.rs"]
 mod journal;
+mod operation;
