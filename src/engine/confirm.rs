@@ -112,16 +112,8 @@ impl Engine<'_> {
             rollback = &steps[until].rollback;
         }
         consequences.push(format!("rollback: {rollback}"));
-        let header = state.header().filter(|_| asks_consent);
-        consequences.extend(header.and_then(|it| it.inputs.get(EARLIER_ROLLBACKS).cloned()));
-        if asks_consent && !state.is_in_outage() {
-            let checks = fact::<Checks>(&state).map(|it| it.0).unwrap_or_default();
-            let were_shown = !state.was_done_earlier(Checks::FROM);
-            consequences.extend(if is_attended {
-                list_fitting_warnings(&checks, &consequences, were_shown)
-            } else {
-                list_all_warnings(&checks)
-            });
+        if asks_consent {
+            self.add_warnings(&state, &mut consequences);
         }
         self.ask(Question {
             step: step.id.clone(),
@@ -131,6 +123,22 @@ impl Engine<'_> {
             confirmation,
         })
         .await
+    }
+
+    /// Adds what the run does to earlier ones and, before the outage, the warnings of the checks.
+    fn add_warnings(&self, state: &State, consequences: &mut Vec<String>) {
+        let header = state.header();
+        consequences.extend(header.and_then(|it| it.inputs.get(EARLIER_ROLLBACKS).cloned()));
+        if state.is_in_outage() {
+            return;
+        }
+        let checks = fact::<Checks>(state).map(|it| it.0).unwrap_or_default();
+        let were_shown = !state.was_done_earlier(Checks::FROM);
+        consequences.extend(if self.operator.can_wait() {
+            list_fitting_warnings(&checks, consequences, were_shown)
+        } else {
+            list_all_warnings(&checks)
+        });
     }
 
     /// Says what a step of this impact means for clients.

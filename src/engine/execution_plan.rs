@@ -37,8 +37,10 @@ pub(crate) struct ClosingAction {
     pub(crate) action: StepAction,
     /// When it is due, as the rest of a sentence. `None` for always.
     pub(crate) condition: Option<&'static str>,
-    pub(crate) is_due: Box<dyn Fn(&Context) -> BoxFuture<'_, bool> + Send + Sync>,
+    pub(crate) is_due: Box<Predicate>,
 }
+
+type Predicate = dyn Fn(&Context) -> BoxFuture<'_, bool> + Send + Sync;
 
 /// One step.
 pub struct Step {

@@ -130,15 +130,7 @@ fn next_commands(
         .collect(),
         (Error::CannotRollBack { .. } | Error::CleanedUp, _) => vec![command("report")],
         (Error::Conflict { kind, .. }, _) if kind == ABANDON_DATA => {
-            let mut kept = inputs.clone();
-            kept.retain(|name, _| name != LOSE_DATA && name != SOPS_FILE);
-            let migrate = replace_runbook(&session.runbook, RunKind::Migrate.default_runbook());
-            let mut next = vec![repeat(|inputs| {
-                let lose_data = (LOSE_DATA.to_owned(), String::new());
-                inputs.clone().into_iter().chain([lose_data]).collect()
-            })];
-            next.extend(migrate.map(|runbook| command(&start_command(&runbook, &kept))));
-            next
+            lose_or_migrate_commands(session, state)
         }
         // The operator adds what is missing, then repeats the command.
         (Error::Conflict { kind, .. }, _) if has_property(kind, Property::Unchecked) => {
@@ -173,6 +165,20 @@ fn next_commands(
         next.push(status);
     }
     next
+}
+
+/// Returns the commands for data that a reseed would abandon: give it up, or migrate it.
+fn lose_or_migrate_commands(session: &RunSession, state: Option<&State>) -> Vec<String> {
+    let lose = retry_command(session, state, |inputs| {
+        let lose_data = (LOSE_DATA.to_owned(), String::new());
+        inputs.clone().into_iter().chain([lose_data]).collect()
+    });
+    let mut kept = session.current_inputs(state);
+    kept.retain(|name, _| name != LOSE_DATA && name != SOPS_FILE);
+    let migrate = replace_runbook(&session.runbook, RunKind::Migrate.default_runbook());
+    let migrate = migrate.map(|runbook| start_command(&runbook, &kept));
+    let commands = itertools::chain([lose], migrate);
+    commands.map(|it| session.complete_command(&it)).collect()
 }
 
 /// Returns the command of a new run, after one that has failed in its diagnosis.

@@ -1,4 +1,5 @@
 use super::*;
+use crate::context::Breakage;
 
 fn names(text: &str) -> Vec<String> {
     text.split_whitespace().map(str::to_owned).collect()
@@ -30,7 +31,7 @@ fn diagnose(members: &str, broken: &str, stores: &[MemberStore]) -> Diagnosis {
         members: names(members),
         broken: names(broken)
             .into_iter()
-            .map(|it| (it, String::new()))
+            .map(|it| (it, Breakage::NoStore))
             .collect(),
         stores: stores.to_vec(),
         ..Diagnosis::default()
