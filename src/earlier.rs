@@ -159,6 +159,11 @@ pub(crate) fn translate_topology(topology: &mut Value) {
     }
 }
 
+/// Drops the byte order mark that releases up to 62831938 recorded with a runbook.
+pub(crate) fn translate_runbook_start(text: &str) -> &str {
+    text.trim_start_matches('\u{feff}')
+}
+
 /// Returns a runbook with today's names, each on its line; `None` if it has no earlier one.
 pub(crate) fn translate_runbook(text: &str) -> Option<String> {
     let runbook: Value = serde_saphyr::from_str(text).ok()?;

@@ -167,23 +167,16 @@ pub(crate) fn read_text(path: &Path) -> io::Result<String> {
     String::from_utf8(bytes).map_err(|_| io::Error::other("it is no text in UTF-8"))
 }
 
-/// Reads such a text that baoctl never writes back, also in UTF-16.
+/// Reads such a text that baoctl never writes back, also in UTF-16 and after a byte order mark.
 pub(crate) fn read_saved_text(path: &Path) -> io::Result<String> {
     let bytes = read_limited(path, MAX_TEXT_BYTES).map_err(|it| it.source)?;
-    let text = decode_utf16(&bytes).or_else(|| String::from_utf8(bytes).ok());
-    text.ok_or_else(|| io::Error::other("it is no text in UTF-8 or UTF-16"))
-}
-
-/// Decodes UTF-16, as Windows saves it; `None` for another encoding.
-pub(crate) fn decode_utf16(bytes: &[u8]) -> Option<String> {
-    let unit = match bytes {
-        [0xff, 0xfe, ..] | [_, 0, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] | [0, _, ..] => u16::from_be_bytes,
-        _ => return None,
-    };
-    let units = bytes.as_chunks().0.iter().map(|pair| unit(*pair));
-    let units = units.skip_while(|it| *it == 0xfeff);
-    Some(char::decode_utf16(units).flatten().collect())
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(&bytes);
+    if is_malformed || text.contains('\0') {
+        return Err(io::Error::other(
+            "it is no text in UTF-8, or in UTF-16 with a byte order mark",
+        ));
+    }
+    Ok(text.into_owned())
 }
 
 /// Reads to the end, unless that comes after more than `limit` bytes.

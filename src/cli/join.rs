@@ -49,3 +49,37 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
     };
     args.start.on_host()?.start(RunKind::Join, options).await
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PEM: &str = "-----BEGIN CERTIFICATE-----\r\nAAAA\r\n-----END CERTIFICATE-----\r\n";
+
+    fn read(bytes: &[u8]) -> Result<Option<String>> {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, bytes).unwrap();
+        let path = file.path().display().to_string();
+        Ok(read_address("https://bao-1:8200".to_owned(), Some(path))?.certificate)
+    }
+
+    fn in_utf_16(text: &str) -> Vec<u8> {
+        text.encode_utf16().flat_map(u16::to_le_bytes).collect()
+    }
+
+    #[test]
+    fn certificate_after_a_byte_order_mark_is_kept() {
+        let marked = format!("\u{feff}{PEM}");
+        for bytes in [marked.as_bytes(), &in_utf_16(&marked)] {
+            assert_eq!(read(bytes).unwrap().unwrap(), PEM);
+        }
+    }
+
+    #[test]
+    fn certificate_in_another_encoding_is_refused_with_that_cause() {
+        for bytes in [in_utf_16(PEM), [b"\xfc\n", PEM.as_bytes()].concat()] {
+            let error = read(&bytes).unwrap_err().message;
+            assert!(error.contains("no text in UTF-8"), "{error}");
+        }
+    }
+}

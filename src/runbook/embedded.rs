@@ -7,6 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use super::error::{Error, Finding, Result, Severity, suggest};
 use super::load::{self, read_voters, write_voters};
 use super::model::Runbook;
+use crate::earlier;
 use crate::journal::RunbookText;
 
 /// Pairs each name with the text of its file in `runbooks/`.
@@ -134,9 +135,10 @@ impl Loaded {
     /// True if the file still has the recorded text, but for the number of voters.
     pub fn is_unchanged(recorded: &RunbookText) -> bool {
         let file = recorded.file.as_deref().map(crate::files::read_saved_text);
-        match (file, read_voters(&recorded.text)) {
-            (Some(Ok(text)), Some(voters)) => write_voters(&text, voters) == recorded.text,
-            (Some(Ok(text)), None) => text == recorded.text,
+        let before = earlier::translate_runbook_start(&recorded.text);
+        match (file, read_voters(before)) {
+            (Some(Ok(text)), Some(voters)) => write_voters(&text, voters) == before,
+            (Some(Ok(text)), None) => text == before,
             _ => false,
         }
     }
@@ -162,6 +164,16 @@ impl From<&Loaded> for RunbookText {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn file_is_unchanged_if_its_byte_order_mark_was_recorded() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let text = format!("\u{feff}{}", EMBEDDED[0].1);
+        std::fs::write(&file, &text).unwrap();
+        let read = RunbookText::from(&Loaded::file(file.path()).unwrap());
+        assert!(Loaded::is_unchanged(&read));
+        assert!(Loaded::is_unchanged(&RunbookText { text, ..read }));
+    }
 
     #[test]
     fn runbook_in_utf_16_is_read() {

@@ -33,15 +33,15 @@ struct Labelled {
 
 /// Decodes UTF-8, UTF-16 and single-byte encodings. Drops colours and invisible characters.
 pub(super) fn decode(bytes: &[u8]) -> Zeroizing<String> {
-    let text = crate::files::decode_utf16(bytes);
-    let text = Zeroizing::new(text.unwrap_or_else(|| String::from_utf8_lossy(bytes).into_owned()));
-    let plain = Zeroizing::new(console::strip_ansi_codes(&text).into_owned());
-    let visible = plain.chars().filter_map(|it| match it {
+    let text = Zeroizing::new(encoding_rs::UTF_8.decode(bytes).0.into_owned());
+    // Without its zeros, UTF-16 that lacks a byte order mark reads as ASCII.
+    let visible = text.chars().filter_map(|it| match it {
         '\u{feff}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\0' => None,
         '\u{a0}' | '\u{fffd}' => Some(' '),
         it => Some(it),
     });
-    Zeroizing::new(visible.collect())
+    let visible: Zeroizing<String> = Zeroizing::new(visible.collect());
+    Zeroizing::new(console::strip_ansi_codes(&visible).into_owned())
 }
 
 /// Reads the keys of a text. The error never quotes it.
