@@ -11,7 +11,7 @@ use super::render::helm;
 use super::text::shell::{find_match, matches};
 use super::text::value::filled_text;
 use super::{Part, Result, ensure};
-use crate::platform::kubernetes::change::find_config;
+use crate::platform::chart::change::find_config;
 
 /// Refuses a changed checkout that is not on Raft. Returns the hazards of the move, and advice.
 pub(super) fn verify(

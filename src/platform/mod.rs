@@ -3,6 +3,8 @@
 mod addresses;
 mod automation;
 mod backups;
+pub(crate) mod certificate;
+pub(crate) mod chart;
 mod clients;
 pub(crate) mod config;
 mod error;
@@ -39,8 +41,7 @@ pub use backups::{BackupSystem, Backups};
 pub use clients::{Client, Clients, FoundClients, name_some};
 pub use error::{Error, Result};
 pub(crate) use error::{bail, ensure, refused};
-pub use network::ClosedServices;
-pub use network::Network;
+pub use network::{ClosedServices, Network};
 pub use pebbledb::{PEBBLEDB_LOCK, is_pebbledb_file};
 pub use release::{
     AUTOPILOT_INTERVAL, ClientService, ClusterRelease, LEAST_PEERS, PreviousRelease, RaftSwitch,
@@ -50,15 +51,13 @@ pub(crate) use release::{describe_unseal, find_auto_seal};
 pub use repairs::{RaftFiles, Repairs, ReturnToRaft};
 pub use rollback::RollbackKeeper;
 pub use schedule::{Schedule, ScheduledJob, Scheduler};
-pub use scratch::{ScratchOptions, StartedScratch};
-pub use scratch::{ScratchServer, TriedTarget};
+pub use scratch::{ScratchOptions, ScratchServer, StartedScratch, TriedTarget};
 pub use secrets::{SecretData, SecretName, Secrets, UNSEAL_KEY};
 pub use servers::{Instance, Servers};
 pub(crate) use settings::KEPT_SETTINGS;
 pub use settings::{NewSeal, SealStage, ServerChange, ServerSettings, TransitAccess};
 pub use stores::{FoundStore, SourceDirectory, Stores};
-pub use volumes::StagedData;
-pub use volumes::{Volume, Volumes};
+pub use volumes::{StagedData, Volume, Volumes};
 
 use crate::journal::Armed;
 use crate::model::{ClusterAddress, Finding, Target};

@@ -3,7 +3,7 @@
 use crate::gitops::find::location::Location;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::yaml::{Change, Node, below};
-use crate::platform::kubernetes::{MonitoringEdit, is_filled};
+use crate::platform::chart::monitoring::{MonitoringEdit, is_filled};
 
 /// Adds the alerts, or a note if their list cannot be edited.
 pub fn add_alerts(found: &Values<'_>, edit: &mut MonitoringEdit) -> Vec<Change> {

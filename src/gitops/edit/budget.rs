@@ -5,7 +5,7 @@ use crate::gitops::find::document::Document;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::yaml::{Key, Node};
 use crate::gitops::{Part, Result};
-use crate::platform::kubernetes::policy::selects;
+use crate::platform::chart::policy::selects;
 
 /// Finds the budget. The chart has another one on Raft, and Kubernetes evicts no pod with two.
 pub fn find<'a>(found: &Values<'a>) -> Option<&'a Document> {

@@ -16,8 +16,8 @@ use crate::gitops::text::shell::{compile, matches};
 use crate::gitops::text::value::fields_of;
 use crate::gitops::text::yaml::Change;
 use crate::gitops::{Part, Result};
-use crate::platform::kubernetes::change::find_config;
-use crate::platform::kubernetes::usage::Use;
+use crate::platform::chart::change::find_config;
+use crate::platform::chart::usage::Use;
 
 /// A line with the chart, the image or the command of an unsealer.
 const UNSEALER: &str = r#"(?m)^[\s-]*(?:(?:chart|image|repository): *\S*(?:unseal|(?:vault|bao)-init\b)|(?:args: *\[)?"?unseal"?(?:$|[,\]]))"#;

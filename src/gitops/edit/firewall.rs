@@ -11,7 +11,7 @@ use crate::gitops::find::values::Values;
 use crate::gitops::text::value::{items_of, texts_of, walk};
 use crate::gitops::text::yaml::{Key, get, indent};
 use crate::gitops::{Part, Result};
-use crate::platform::kubernetes::policy::{CLUSTERWIDE, DIRECTIONS};
+use crate::platform::chart::policy::{CLUSTERWIDE, DIRECTIONS};
 
 /// A rule of the firewall, and what it does without one.
 const RULE: &str = "NetworkRuleConfig";

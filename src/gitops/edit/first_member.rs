@@ -15,7 +15,7 @@ use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::{fields_of, items_of, list_paths, texts_of};
 use crate::gitops::text::yaml::{Change, Key, apply, below, get, indent, keys};
 use crate::gitops::{Part, Result};
-use crate::platform::kubernetes::usage::Use;
+use crate::platform::chart::usage::Use;
 
 /// Returns the host of the first member.
 pub fn first_member(name: &str) -> String {

@@ -9,7 +9,7 @@ use super::background::run_in_background;
 use crate::gitops::text::shell::{
     Script, compile, find_match, matches, nest, pad_of, replace_matches,
 };
-use crate::platform::kubernetes::usage::code_of;
+use crate::platform::chart::usage::code_of;
 use crate::program;
 
 /// The command that unseals, and the path of the request.

@@ -8,10 +8,10 @@ use crate::gitops::find::values::{RAFT_CONFIG, Values};
 use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::{fields_of, items_of};
 use crate::gitops::text::yaml::keys;
+use crate::platform::chart::change::is_on;
+use crate::platform::chart::member::NODE_ID;
+use crate::platform::chart::usage::{SECOND_CLUSTER, Use, join_texts};
 use crate::platform::config::is_json;
-use crate::platform::kubernetes::NODE_ID;
-use crate::platform::kubernetes::change::is_on;
-use crate::platform::kubernetes::usage::{SECOND_CLUSTER, Use, join_texts};
 
 /// True for a release on Raft whose new members would not find the others.
 fn lacks_peers(found: &Values<'_>) -> bool {

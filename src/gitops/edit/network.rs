@@ -10,7 +10,7 @@ use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::{filled_text, list_paths, str_of};
 use crate::gitops::text::yaml::{Key, get, indent};
 use crate::gitops::{Part, Result};
-use crate::platform::kubernetes::policy::{
+use crate::platform::chart::policy::{
     CILIUM, CLUSTERWIDE, DIRECTIONS, Direction, Effect, Members, PLAIN,
 };
 

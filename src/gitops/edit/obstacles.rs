@@ -4,14 +4,13 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::gitops::credentials;
 use crate::gitops::find::values::{ConfigOrigin, Values};
 use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::items_of;
 use crate::gitops::text::yaml::Key;
-use crate::gitops::{Error, Part, Result};
+use crate::gitops::{Error, Part, Result, credentials};
 use crate::model::StorageKind;
-use crate::platform::kubernetes::change::is_on;
+use crate::platform::chart::change::is_on;
 
 /// Kinds of volume that each pod has for itself.
 const OWN_VOLUMES: [&str; 2] = ["emptyDir", "ephemeral"];

@@ -9,7 +9,7 @@ use crate::gitops::find::location::Location;
 use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::fields_of;
 use crate::gitops::text::yaml::{Change, Key, Yaml, below};
-use crate::platform::kubernetes::usage::code_of;
+use crate::platform::chart::usage::code_of;
 
 /// Words on a server that is alone, or on its storage.
 const OLD: &str = r"(?i)\b(?:single|one|1|only)[- ](?:\w+[- ])?(?:server|replica|node|pod|member|instance|writer)\b|\bstandalone\b|\bfile[- ](?:storage|backend)\b|\b(?:no|not|non|without)[- ]HA\b|\b(?:not|don't) (?:be )?scale|\bkeep (?:this |it )?at (?:1|one)\b";

@@ -3,22 +3,21 @@
 use serde_json::Value;
 
 use super::alerts::add_alerts;
-use super::budget;
 use super::clients::can_find_leader;
 use super::members::gets_peers;
-use super::outdated;
-use super::reads;
 use super::scripts::{copy_hook, retry_hook};
+use super::{budget, outdated, reads};
 use crate::gitops::find::values::{ConfigOrigin, Values};
 use crate::gitops::find::variables::without_variables;
 use crate::gitops::text::value::fields_of;
 use crate::gitops::text::yaml::{Change, Key, Node, Yaml, below, get, keys};
 use crate::gitops::{Error, Part, Result};
-use crate::platform::kubernetes::change::{
+use crate::platform::chart::change::{
     BUDGET, Budget, CONFIG, CurrentRelease, IMAGE_TAG, ON_DELETE, REPLICAS, ReleaseEdit, STRATEGY,
     WantedRelease, change_release, is_on,
 };
-use crate::platform::kubernetes::{MonitoringEdit, named_host};
+use crate::platform::chart::member::named_host;
+use crate::platform::chart::monitoring::MonitoringEdit;
 use crate::platform::standbys::ConsistentReads;
 use crate::platform::{self, RaftSwitch};
 

@@ -4,7 +4,7 @@ use super::members::gets_peers;
 use crate::gitops::Result;
 use crate::gitops::find::values::Values;
 use crate::gitops::text::yaml::{Change, Node, get, keys};
-use crate::platform::kubernetes::change::{CONFIG, ReleaseEdit, UI_NOT_READY, list_service_values};
+use crate::platform::chart::change::{CONFIG, ReleaseEdit, UI_NOT_READY, list_service_values};
 use crate::platform::standbys::ConsistentReads;
 
 /// True unless Git has got these changes. The operator may have edited them since.

@@ -14,9 +14,9 @@ use crate::gitops::text::yaml::{Change, Key, Node, Yaml, get, indent, is_plain, 
 use crate::gitops::{Error, Part, Result};
 use crate::platform;
 use crate::platform::ServerChange;
+use crate::platform::chart::change::{IMAGE_TAG, find_config};
+use crate::platform::chart::settings::change_values;
 use crate::platform::config::have_same_seals;
-use crate::platform::kubernetes::change::{IMAGE_TAG, find_config};
-use crate::platform::kubernetes::change_values;
 
 const HOOK: &str = "postStart";
 const VARIABLES: &str = "extraSecretEnvironmentVars";

@@ -18,7 +18,7 @@ use super::{ansible, app_of_apps, declared, foreign, prefer, programs, scripted,
 use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::{fields_of, str_of};
 use crate::gitops::{Error, Release, Result};
-use crate::platform::kubernetes::change::{find_config, is_on};
+use crate::platform::chart::change::{find_config, is_on};
 
 /// The keys at the top of the chart's values.
 const PARTS: [&str; 10] = [

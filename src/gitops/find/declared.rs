@@ -20,8 +20,8 @@ use crate::gitops::text::value::{
     fields_of, filled_text, items_of, list_paths, str_of, texts_of, to_text,
 };
 use crate::gitops::text::yaml::{Key, below, get, keys};
-use crate::platform::kubernetes::change::find_config;
-use crate::platform::kubernetes::is_in_cluster;
+use crate::platform::chart::change::find_config;
+use crate::platform::chart::owners::is_in_cluster;
 
 /// Finds the installers of servers in all documents.
 pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {

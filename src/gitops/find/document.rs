@@ -10,7 +10,7 @@ use crate::gitops::text::shell::matches;
 use crate::gitops::text::template::list_variants;
 use crate::gitops::text::yaml::{Change, Key, Node, Obstacle, Yaml};
 use crate::gitops::{Error, Release, Result, credentials};
-use crate::platform::kubernetes::makes_release;
+use crate::platform::chart::owners::makes_release;
 
 /// The kind of an object that installs a chart.
 pub const INSTALLER: &str = r"(?m)^kind: *(?:HelmRelease|Application)";

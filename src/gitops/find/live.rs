@@ -8,9 +8,8 @@ use crate::gitops::credentials;
 use crate::gitops::text::dollar;
 use crate::gitops::text::shell::replace_matches;
 use crate::model::StorageKind;
+use crate::platform::chart::change::{find_config, registers_pod};
 use crate::platform::config::{ServerConfig, have_same_seals};
-use crate::platform::kubernetes::change::find_config;
-use crate::platform::kubernetes::change::registers_pod;
 
 /// The difference with which a server would start empty.
 pub(super) const DATA_DIRECTORY: &str = "the data directory";

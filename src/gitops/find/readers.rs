@@ -15,7 +15,7 @@ use super::generators::name_generated;
 use super::installer::Installer;
 use super::values::Values;
 use crate::gitops::{Release, Result};
-use crate::platform::kubernetes::change::find_config;
+use crate::platform::chart::change::find_config;
 
 /// The fields by which two objects apply the same files to different places.
 const DESTINATION: [&str; 6] = [

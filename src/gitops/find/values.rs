@@ -18,8 +18,8 @@ use crate::gitops::text::value::{filled_text, items_of};
 use crate::gitops::text::yaml::{Key, get, keys};
 use crate::gitops::{Error, Release, Result, ensure};
 use crate::model::StorageKind;
+use crate::platform::chart::change::is_on;
 use crate::platform::config::ServerConfig;
-use crate::platform::kubernetes::change::is_on;
 
 /// The value with the configuration of a single server.
 const OLD_CONFIG: &str = "server.standalone.config";

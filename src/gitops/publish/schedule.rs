@@ -10,8 +10,8 @@ use crate::gitops::edit::network::members_of;
 use crate::gitops::find::{checkout::Checkout, choice, values::Values};
 use crate::gitops::text::value::texts_of;
 use crate::gitops::{Change, Error, Release, Result};
-use crate::platform::kubernetes::job_policy::admit_job;
-use crate::platform::kubernetes::policy::{CILIUM, CLUSTERWIDE, PLAIN};
+use crate::platform::chart::job_policy::admit_job;
+use crate::platform::chart::policy::{CILIUM, CLUSTERWIDE, PLAIN};
 
 const HEADER: &str = "# Written by `baoctl backup --schedule`.\n";
 

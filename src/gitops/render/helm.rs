@@ -11,7 +11,7 @@ use crate::gitops::program::run;
 use crate::gitops::text::shell::matches;
 use crate::gitops::text::value::{fields_of, items_of};
 use crate::gitops::{Error, Result, ensure};
-use crate::platform::kubernetes::change::find_config;
+use crate::platform::chart::change::find_config;
 
 /// A configuration with Raft storage, in HCL or JSON.
 const RAFT: &str = r#"storage"?\s*:?\s*\{?\s*"raft""#;

@@ -9,8 +9,8 @@ use crate::gitops::find::variables::without_variables;
 use crate::gitops::text::undo::undo_lines;
 use crate::gitops::text::yaml::{Change, Node, below};
 use crate::gitops::{Error, Release, Result, ensure};
+use crate::platform::chart::undo::{copy_value, list_differences, undo_change};
 use crate::platform::config::restore_storage;
-use crate::platform::kubernetes::undo::{copy_value, list_differences, undo_change};
 
 /// Returns the file with the values of a release that stays on Raft, if the commit has changed it.
 pub(super) fn undo_settings(

@@ -16,7 +16,7 @@ use super::{HostPlatform, installation::Runner};
 use crate::files::{self, file_error, write_private};
 use crate::journal::Armed;
 use crate::model::{CheckStatus, Finding, quote};
-use crate::platform::kubernetes::{matching_name, sample_names};
+use crate::platform::certificate::{matching_name, sample_names};
 use crate::platform::local::Machine;
 use crate::platform::retention::name_verified_mark;
 use crate::platform::schedule::{

@@ -15,11 +15,8 @@ mod secrets;
 mod trial;
 mod volume;
 
-pub(crate) use api::certificate::{matching_name, sample_names};
 pub use api::client::Cluster;
 pub(crate) use api::client::list_contexts;
-pub(crate) use automation::{is_in_cluster, makes_release};
-pub(crate) use clients::usage;
 pub(crate) use lock::earlier_copies::{
     read_earlier_copies, remove_earlier_copies, save_earlier_copy,
 };
@@ -27,12 +24,6 @@ pub use lock::holder::Holder;
 pub use lock::journal_copy::{ClusterJournalCopy, Copied, Earlier, read_copy};
 pub use lock::lease::{ReleaseLock, ReleaseLockError, holder, lease_name};
 pub use lock::owner::LockOwner;
-pub(crate) use network::{job_policy, policy};
 pub use platform::{KubernetesPlatform, Options};
-pub(crate) use release::change;
 pub use release::driver::DriverKind;
-pub(crate) use release::layout::{NODE_ID, named_host};
 pub(crate) use release::listing::{ListedRelease, list_releases};
-pub(crate) use release::monitoring::{MonitoringEdit, is_filled};
-pub(crate) use release::server_change::change_values;
-pub(crate) use release::undo;

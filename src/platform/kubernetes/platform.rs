@@ -11,7 +11,6 @@ use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
 use kube::ResourceExt;
 use tokio::sync::{Mutex as AsyncMutex, OnceCell};
 
-use super::api::certificate::{is_valid_for, matching_name, sample_names};
 use super::api::client::Cluster;
 use super::api::forward::Forwards;
 use super::api::labels::{RELEASE, is_ours};
@@ -32,6 +31,7 @@ use crate::bao::{HttpNode, Transport};
 use crate::files::{self, create_run_directory, file_error};
 use crate::journal::Armed;
 use crate::model::{Finding, StorageKind, Target};
+use crate::platform::certificate::{is_valid_for, matching_name, sample_names};
 use crate::platform::config::hcl::Object;
 use crate::platform::config::{ServerConfig, has_storage};
 use crate::platform::standbys::ConsistentReads;

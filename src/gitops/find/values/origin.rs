@@ -21,8 +21,8 @@ use crate::gitops::text::template::COMPUTED;
 use crate::gitops::text::yaml::{get, keys};
 use crate::gitops::{Error, Release, Result, ensure};
 use crate::model::StorageKind;
+use crate::platform::chart::change::{find_config, is_on};
 use crate::platform::config::ServerConfig;
-use crate::platform::kubernetes::change::{find_config, is_on};
 
 /// The values that put a release on Raft.
 const SWITCHES: [(&str, &str); 3] = [

@@ -7,9 +7,9 @@ use kube::core::Status;
 use serde_json::Value;
 
 use super::client::{Cluster, call};
-use super::fields::text;
 use super::objects::{Object, Payload};
 use crate::journal::Armed;
+use crate::platform::chart::fields::text;
 use crate::platform::kubernetes::automation::owners::is_reconciler;
 use crate::platform::{Error, Result, refused};
 

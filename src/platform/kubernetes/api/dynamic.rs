@@ -6,9 +6,9 @@ use kube::error::DiscoveryError;
 use serde_json::Value;
 
 use super::client::{Cluster, call, unless_forbidden};
-use super::fields::list;
 use super::objects::Payload;
 use crate::platform::Result;
+use crate::platform::chart::fields::list;
 
 /// Number of objects in one answer. A big cluster has tens of thousands of pods.
 const PAGE: u32 = 500;

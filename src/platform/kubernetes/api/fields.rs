@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, PodSpec, Service};
-use serde_json::Value;
 
 /// The labels of an object, or those that a selector asks for.
 pub(crate) type Labels = BTreeMap<String, String>;
@@ -13,16 +12,6 @@ pub(crate) type Labels = BTreeMap<String, String>;
 pub(crate) const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 /// The label that closes a Service: no pod has it. Its value is the name of the StatefulSet.
 pub(crate) const CLOSED: &str = "baoctl/closed";
-
-/// Iterates over a list.
-pub(crate) fn list(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
-}
-
-/// Returns a text.
-pub(crate) fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
 
 /// Returns the `spec` of a StatefulSet's pods.
 pub(crate) fn pod_of(set: &StatefulSet) -> Option<&PodSpec> {

@@ -1,7 +1,6 @@
 //! The Kubernetes API: its client, exec, port-forward and server-side apply.
 
 pub mod apply;
-pub mod certificate;
 pub mod client;
 mod connection;
 pub mod dynamic;

@@ -5,8 +5,8 @@ use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{ConfigMap, Container, PodSpec, PodTemplateSpec};
 use kube::ResourceExt;
 
+use crate::platform::chart::usage::{Use, code_of};
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::kubernetes::usage::{Use, code_of};
 use crate::platform::{Result, Servers};
 
 /// The effect of a CronJob that looks like a backup.

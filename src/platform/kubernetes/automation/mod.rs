@@ -9,5 +9,3 @@ mod schedule;
 mod schedule_objects;
 mod source;
 mod suspend;
-
-pub(crate) use owners::{is_in_cluster, makes_release};

@@ -9,8 +9,9 @@ use serde_json::{Value, json};
 
 use crate::model::{kubectl, quote};
 use crate::platform::Result;
+use crate::platform::chart::fields::{list, text};
+use crate::platform::chart::owners::{is_in_cluster, makes_release};
 use crate::platform::kubernetes::api::client::{Cluster, call, ignore_missing, unless_forbidden};
-use crate::platform::kubernetes::api::fields::{list, text};
 use crate::platform::kubernetes::{KubernetesPlatform, Options};
 
 /// Argo CD's kind and API group.
@@ -105,20 +106,6 @@ pub(super) fn flux_owners(metadata: &ObjectMeta) -> impl Iterator<Item = ObjectI
     })
 }
 
-/// True if a `HelmRelease` makes this release. Its defaults are those of the helm-controller.
-///
-/// Both are named with their namespace. Git may not say that of the `HelmRelease`.
-pub(crate) fn makes_release(
-    spec: &Value,
-    (name, own_namespace): (&str, Option<&str>),
-    (release, namespace): (&str, &str),
-) -> bool {
-    let target = spec["targetNamespace"].as_str();
-    let default = target.map_or_else(String::new, |it| format!("{it}-")) + name;
-    spec["releaseName"].as_str().unwrap_or(&default) == release
-        && target.or(own_namespace).is_none_or(|it| it == namespace)
-}
-
 /// True if Flux or Argo CD applies objects as this field manager.
 pub(crate) fn is_reconciler(manager: &str) -> bool {
     manager.starts_with(ARGO_CD_MANAGER) || manager == FLUX_MANAGER
@@ -185,11 +172,6 @@ fn select_applications<'a>(
     } else {
         own
     }
-}
-
-/// True if an Application's destination is the cluster of its Argo CD.
-pub(crate) fn is_in_cluster(destination: &Value) -> bool {
-    destination["server"] == "https://kubernetes.default.svc" || destination["name"] == "in-cluster"
 }
 
 /// True if an `ApplicationSet` leaves the sync policy of this Application as it is.

@@ -5,9 +5,9 @@ use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, PodSpec, Secret};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
+use crate::platform::chart::job_policy::{BACKUP_LABEL as LABEL, admit_job};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::objects::from_json;
-use crate::platform::kubernetes::network::job_policy::{BACKUP_LABEL as LABEL, admit_job};
 use crate::platform::kubernetes::pods::builder::variable;
 use crate::platform::kubernetes::release::{helm::Values, layout::source_of};
 use crate::platform::kubernetes::volume::helper_pod;

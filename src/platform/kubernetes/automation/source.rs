@@ -16,11 +16,11 @@ use super::owners::{
 use super::suspend::EXEMPT;
 use crate::journal::Armed;
 use crate::model::Meter;
+use crate::platform::chart::fields::list;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::merge_patch;
 use crate::platform::kubernetes::api::client::call;
 use crate::platform::kubernetes::api::dynamic::{ready_condition, short_message};
-use crate::platform::kubernetes::api::fields::list;
 use crate::platform::kubernetes::api::wait::wait_for;
 use crate::platform::kubernetes::release::return_plan::LaterEdits;
 use crate::platform::kubernetes::release::spec::ReleaseSpec;

@@ -13,10 +13,10 @@ use serde_json::{Value, json};
 use super::owners::{APPLICATION, ObjectId, RECONCILERS, find_resource_set, patch_command};
 use crate::journal::Armed;
 use crate::model::Meter;
+use crate::platform::chart::fields::list;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::merge_patch;
 use crate::platform::kubernetes::api::client::{call, ignore_missing};
-use crate::platform::kubernetes::api::fields::list;
 use crate::platform::{
     Automation, AutomationControl, ReleaseMaker, Result, SuspendedBy, bail, refused,
 };

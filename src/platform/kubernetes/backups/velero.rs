@@ -6,9 +6,9 @@ use kube::ResourceExt;
 use kube::api::DynamicObject;
 use serde_json::{Value, json};
 
+use crate::platform::chart::fields::list;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::unless_forbidden;
-use crate::platform::kubernetes::api::fields::list;
 use crate::platform::{JobState, Result};
 
 pub(super) const GROUP: &str = "velero.io";

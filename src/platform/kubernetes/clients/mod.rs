@@ -3,7 +3,6 @@
 mod addresses;
 mod states;
 pub(super) mod unsealers;
-pub(crate) mod usage;
 
 use std::collections::{BTreeMap, BTreeSet};
 

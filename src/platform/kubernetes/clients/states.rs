@@ -10,8 +10,8 @@ use kube::api::DynamicObject;
 use serde_json::Value;
 
 use crate::platform::Client;
+use crate::platform::chart::fields::list;
 use crate::platform::kubernetes::api::dynamic::{ready_condition, short_message};
-use crate::platform::kubernetes::api::fields::list;
 
 /// Digits at the end of a Job's name that a `CronJob` gives it: the minutes since 1970.
 const MINUTES: usize = 8;

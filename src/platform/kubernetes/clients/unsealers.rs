@@ -6,7 +6,7 @@ use kube::ResourceExt;
 use kube::api::DynamicObject;
 use serde_json::Value;
 
-use crate::platform::kubernetes::api::fields::{list, text};
+use crate::platform::chart::fields::{list, text};
 
 /// The annotation of a pod that only looks like an unsealer. Its value is `false`.
 pub(crate) const UNSEALS: &str = "baoctl/unseals";

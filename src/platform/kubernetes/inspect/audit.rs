@@ -6,10 +6,10 @@ use serde_json::Value;
 
 use super::{fail, pass, warn};
 use crate::model::Finding;
+use crate::platform::chart::fields::list;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::call;
 use crate::platform::kubernetes::api::exec::Shell;
-use crate::platform::kubernetes::api::fields::list;
 use crate::platform::{Result, Servers};
 
 /// Prints the size and the free blocks of the volume with a file.

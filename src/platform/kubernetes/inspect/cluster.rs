@@ -13,11 +13,13 @@ use serde_json::{Value, json};
 
 use super::{fail, pass, warn};
 use crate::model::Finding;
+use crate::platform::chart::fields::list;
+use crate::platform::chart::policy::selects;
 use crate::platform::kubernetes::KubernetesPlatform;
-use crate::platform::kubernetes::api::client::missing_permission;
-use crate::platform::kubernetes::api::client::{Cluster, call, unless_forbidden};
-use crate::platform::kubernetes::api::fields::{list, pod_labels, pod_of};
-use crate::platform::kubernetes::network::policy::selects;
+use crate::platform::kubernetes::api::client::{
+    Cluster, call, missing_permission, unless_forbidden,
+};
+use crate::platform::kubernetes::api::fields::{pod_labels, pod_of};
 use crate::platform::kubernetes::pods::probe::{spec_image, template_image};
 use crate::platform::kubernetes::pods::status::{container_status, instance_of};
 use crate::platform::kubernetes::volume::access::IMAGE_HINT;

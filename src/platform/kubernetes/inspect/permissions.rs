@@ -159,7 +159,7 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
-    use crate::platform::kubernetes::policy::CILIUM_GROUP;
+    use crate::platform::chart::policy::CILIUM_GROUP;
 
     fn words(value: &Value) -> Vec<String> {
         let words = value.as_array().into_iter().flatten();

@@ -5,12 +5,13 @@ use kube::ResourceExt;
 
 use super::{fail, pass, warn};
 use crate::model::Finding;
+use crate::platform::chart::change::WHY_ON_DELETE;
+use crate::platform::chart::probe::accept_every_state;
+use crate::platform::chart::usage::{SECOND_CLUSTER, Use, join_texts};
 use crate::platform::kubernetes::pods::probe::{
-    accept_every_state, accept_standbys, has_ordered_start, liveness_path, server_of,
+    accept_standbys, has_ordered_start, liveness_path, server_of,
 };
-use crate::platform::kubernetes::release::change::WHY_ON_DELETE;
 use crate::platform::kubernetes::release::spec::is_rolling;
-use crate::platform::kubernetes::usage::{SECOND_CLUSTER, Use, join_texts};
 
 /// With less memory, a restore of much data may be killed.
 const MEMORY: u64 = 256 << 20;

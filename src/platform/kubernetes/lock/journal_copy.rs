@@ -16,8 +16,8 @@ use super::journal_secrets::{
 use super::lease::{ReleaseLock, ReleaseLockError};
 use super::version;
 use crate::journal::{JournalCopy, JournalCopyError};
+use crate::platform::Result;
 use crate::platform::kubernetes::api::client::Cluster;
-use crate::platform::{Error, Result};
 
 /// Tries if other processes write at the same time.
 const TRIES: u32 = 5;

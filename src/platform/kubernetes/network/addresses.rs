@@ -7,11 +7,11 @@ use kube::api::{DynamicObject, ListParams};
 use serde_json::Value;
 
 use super::services::{MemberService, is_headless, is_selected};
+use crate::platform::chart::change::registers_pod;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::{call, unless_forbidden};
 use crate::platform::kubernetes::api::exec::Shell;
 use crate::platform::kubernetes::api::fields::{POD_NAME, selector_of};
-use crate::platform::kubernetes::change::registers_pod;
 use crate::platform::kubernetes::release::kept_services::ROLES;
 use crate::platform::{AddressRole, ClientAddress, Endpoint, Result, Servers, refused};
 

@@ -13,9 +13,9 @@ use k8s_openapi::api::core::v1::{ConfigMap, Pod};
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::policy::Members;
 use super::ports::{RAFT_PORT, test_labels, uncovered};
 use crate::journal::Armed;
+use crate::platform::chart::policy::Members;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::ignore_existing;
 use crate::platform::kubernetes::api::exec::Shell;

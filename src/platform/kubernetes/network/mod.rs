@@ -3,7 +3,5 @@
 mod addresses;
 mod closed_services;
 pub mod connections;
-pub(crate) mod job_policy;
-pub mod policy;
 pub mod ports;
 pub(crate) mod services;

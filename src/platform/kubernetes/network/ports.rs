@@ -12,11 +12,14 @@ use kube::ResourceExt;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
-use super::policy::{CILIUM, CILIUM_GROUP, CLUSTERWIDE, DIRECTIONS, Direction, Effect, Members};
 use crate::journal::Armed;
+use crate::platform::chart::fields::text;
+use crate::platform::chart::policy::{
+    CILIUM, CILIUM_GROUP, CLUSTERWIDE, DIRECTIONS, Direction, Effect, Members,
+};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::{call, ignore_existing, unless_forbidden};
-use crate::platform::kubernetes::api::fields::{Labels, pod_labels, pod_of, selector_of, text};
+use crate::platform::kubernetes::api::fields::{Labels, pod_labels, pod_of, selector_of};
 use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS, own_metadata};
 use crate::platform::kubernetes::api::objects::from_json;
 use crate::platform::{ClientAddress, ClosedServices, Network, Result, bail};
@@ -336,7 +339,7 @@ impl Network for KubernetesPlatform {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::platform::kubernetes::policy::PLAIN;
+    use crate::platform::chart::policy::PLAIN;
 
     fn labelled(all: &[(&str, &str)]) -> Labels {
         all.iter()

@@ -7,15 +7,15 @@ use kube::api::DynamicObject;
 use serde_json::Value;
 
 use super::ca_bundles::{keep_ca_bundles, list_webhooks};
-use super::change::{Budget, find_config};
 use super::driver::DriverKind;
 use super::helm::{Chart, ChartSource, History, Rendered, Upgrade, Values};
-use super::monitoring::MonitoringEdit;
 use super::post_render::find_patches;
 use super::record;
 use super::spec::ReleaseSpec;
 use super::target::ReleaseState;
 use crate::journal::Armed;
+use crate::platform::chart::change::{Budget, find_config};
+use crate::platform::chart::monitoring::MonitoringEdit;
 use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::pods::members::spec_replicas;

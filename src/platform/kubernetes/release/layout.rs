@@ -7,6 +7,7 @@ use itertools::Itertools;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{Container, EnvVar, PodSpec, PodTemplateSpec, Volume};
 
+use crate::platform::chart::member::named_host;
 use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::api::fields::{pod_of, pvc_templates};
 use crate::platform::{Result, bail, refused};
@@ -17,8 +18,6 @@ const CA_FILE: [&str; 2] = ["BAO_CACERT", "VAULT_CACERT"];
 const OWN_ADDRESS: [&str; 2] = ["BAO_ADDR", "VAULT_ADDR"];
 /// Variables with the address of a member's API.
 pub(crate) const API_ADDRESS: [&str; 2] = ["BAO_API_ADDR", "VAULT_API_ADDR"];
-/// Variables with the Raft node id.
-pub(crate) const NODE_ID: [&str; 2] = ["BAO_RAFT_NODE_ID", "VAULT_RAFT_NODE_ID"];
 /// Variables with the address for Raft traffic.
 pub(crate) const CLUSTER_ADDRESS: [&str; 2] = ["BAO_CLUSTER_ADDR", "VAULT_CLUSTER_ADDR"];
 
@@ -257,15 +256,6 @@ pub(crate) fn source_of(set: &StatefulSet, file: &str) -> Option<ConfigKey> {
     })
 }
 
-/// Returns the host name in an address; `None` for an IP.
-pub(crate) fn named_host(address: &str) -> Option<String> {
-    let rest = address.split_once("://").map_or(address, |(_, rest)| rest);
-    let host = rest.split(['/', ':']).next()?;
-    let named =
-        !host.is_empty() && !host.contains(['[', '$']) && host.parse::<std::net::IpAddr>().is_err();
-    named.then(|| host.to_owned())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -361,17 +351,5 @@ mod tests {
             .unwrap_err()
             .to_string();
         assert!(error.contains("store at /srv/bao"), "{error}");
-    }
-
-    #[test]
-    fn ip_address_is_no_host_name() {
-        for address in [
-            "http://127.0.0.1:8200",
-            "https://$(POD_IP):8200",
-            "http://[::1]:1",
-        ] {
-            assert_eq!(named_host(address), None, "{address}");
-        }
-        assert_eq!(named_host("https://a.b:8200/x").as_deref(), Some("a.b"));
     }
 }

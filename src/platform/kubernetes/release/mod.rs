@@ -1,7 +1,6 @@
 //! The release: what it consists of, and the drivers that switch it between storages.
 
 pub mod ca_bundles;
-pub mod change;
 pub mod chart_object;
 pub mod driver;
 pub mod dry_run;
@@ -10,7 +9,6 @@ pub mod helm;
 pub mod helm_driver;
 pub mod helm_release;
 pub mod helm_rollback;
-pub mod isolation;
 pub mod kept_revisions;
 pub mod kept_services;
 pub mod layout;
@@ -18,7 +16,6 @@ pub mod leader_service;
 pub mod listing;
 pub mod manifests;
 pub mod manual;
-pub mod monitoring;
 pub mod objects;
 pub mod patch;
 pub mod pods;
@@ -36,4 +33,3 @@ pub mod switch;
 pub mod switch_back;
 pub mod target;
 pub mod target_path;
-pub mod undo;

@@ -5,15 +5,14 @@ use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{Container, EnvVar};
 use serde_json::{Value, json};
 
-use super::change::{Budget, ON_DELETE};
-use super::layout::{
-    API_ADDRESS, CLUSTER_ADDRESS, ConfigKey, NODE_ID, first_env, is_pod_name, server_in,
-};
+use super::layout::{API_ADDRESS, CLUSTER_ADDRESS, ConfigKey, first_env, is_pod_name, server_in};
 use super::spec::{ReleaseSpec, is_member_address, is_rolling};
+use crate::platform::chart::change::{Budget, ON_DELETE};
+use crate::platform::chart::fields::text;
+use crate::platform::chart::member::NODE_ID;
 use crate::platform::config::ServerConfig;
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::apply::is_applied;
-use crate::platform::kubernetes::api::fields::text;
 use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS};
 use crate::platform::kubernetes::inspect::cluster;
 use crate::platform::kubernetes::pods::builder::{field_variable, variable};

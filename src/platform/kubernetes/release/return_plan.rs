@@ -5,12 +5,12 @@
 
 use serde_json::Value;
 
-use super::change::{config_value, find_config, is_on};
 use super::chart_object::is_same_object;
-use super::isolation::end_isolation;
 use super::record::RevisionValues;
 use super::target::ReleaseState;
-use super::undo::{copy_value, list_differences, undo_change};
+use crate::platform::chart::change::{config_value, find_config, is_on};
+use crate::platform::chart::isolation::end_isolation;
+use crate::platform::chart::undo::{copy_value, list_differences, undo_change};
 use crate::platform::config::{have_same_seals, restore_storage};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::{Result, ensure, name_some};

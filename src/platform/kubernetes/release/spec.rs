@@ -7,10 +7,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use super::change::ON_DELETE;
-use super::isolation::is_isolated;
-use super::layout::{CLUSTER_ADDRESS, NODE_ID, first_env, has_env, server_in};
+use super::layout::{CLUSTER_ADDRESS, first_env, has_env, server_in};
 use crate::model::{StorageKind, is_same_series};
+use crate::platform::chart::change::ON_DELETE;
+use crate::platform::chart::isolation::is_isolated;
+use crate::platform::chart::member::NODE_ID;
 use crate::platform::config::{ServerConfig, have_same_seals, seal};
 use crate::platform::image::{image_of_version, split_image};
 use crate::platform::kubernetes::api::fields::pvc_templates;

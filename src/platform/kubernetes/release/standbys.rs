@@ -13,12 +13,13 @@ use serde_json::json;
 use super::driver::DriverKind;
 use super::spec::ReleaseSpec;
 use crate::model::Meter;
+use crate::platform::chart::probe::passes;
+use crate::platform::chart::usage::Use;
 use crate::platform::config::{DISABLE_STANDBY_READS, ServerConfig};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::client::unless_forbidden;
 use crate::platform::kubernetes::inspect::has_unseal_script;
-use crate::platform::kubernetes::pods::probe::{passes, server_of};
-use crate::platform::kubernetes::usage::Use;
+use crate::platform::kubernetes::pods::probe::server_of;
 use crate::platform::standbys::{ConsistentReads, ReadyServices, Standbys};
 use crate::platform::{ReleaseChange, Result, find_auto_seal};
 

@@ -4,17 +4,17 @@ use async_trait::async_trait;
 use k8s_openapi::api::core::v1::Service;
 use serde_json::Value;
 
-use super::change::{
-    Budget, CurrentRelease, ReleaseEdit, WHY_ON_DELETE, WantedRelease, change_release,
-};
 use super::driver::DriverKind;
 use super::helm_driver::WantedServers;
-use super::isolation::is_isolated;
 use super::kept_services::find_kept_role;
 use super::return_plan::LaterEdits;
 use super::spec::{ReleaseSpec, fingerprint, is_rolling};
 use crate::journal::Armed;
 use crate::model::{Finding, Meter, StorageKind};
+use crate::platform::chart::change::{
+    Budget, CurrentRelease, ReleaseEdit, WHY_ON_DELETE, WantedRelease, change_release,
+};
+use crate::platform::chart::isolation::is_isolated;
 use crate::platform::config::{ServerConfig, seal};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::fields::selector_of;

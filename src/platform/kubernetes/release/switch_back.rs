@@ -5,11 +5,11 @@ use uuid::Uuid;
 
 use super::driver::DriverKind;
 use super::helm_rollback::parse_revision;
-use super::isolation::end_isolation;
 use super::return_plan::LaterEdits;
 use super::spec::ReleaseSpec;
 use crate::journal::Armed;
 use crate::model::{Meter, StorageKind};
+use crate::platform::chart::isolation::end_isolation;
 use crate::platform::config::{ServerConfig, have_same_seals, restore_storage};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::kubernetes::api::labels::{MANAGED_BY, OURS};

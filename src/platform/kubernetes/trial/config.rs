@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use regex::{Captures, Regex};
 use serde_json::{Map, Value};
 
+use crate::platform::chart::member::named_host;
 use crate::platform::config::hcl::{Object, is_json};
-use crate::platform::kubernetes::release::layout::named_host;
 use crate::platform::{Error, Result, refused};
 
 /// An option that says where a leader is, in HCL or JSON.

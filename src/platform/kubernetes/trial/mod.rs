@@ -19,16 +19,18 @@ use serde_json::{Value, json};
 use self::member::TrialMember;
 use self::pod::{LOOPBACK, TrialPods};
 use super::KubernetesPlatform;
-use super::api::fields::{list, pod_of};
+use super::api::fields::pod_of;
 use super::api::labels::{labels, own_metadata};
 use super::api::objects::from_json;
-use super::network::policy::PLAIN;
 use super::network::ports::{may_select, test_labels, uncovered};
 use super::pods::probe::accept_standbys;
-use super::release::layout::{NODE_ID, server_container};
+use super::release::layout::server_container;
 use super::release::target::ReleaseState;
 use crate::journal::Armed;
 use crate::model::{Meter, kubectl};
+use crate::platform::chart::fields::list;
+use crate::platform::chart::member::{NODE_ID, named_host};
+use crate::platform::chart::policy::PLAIN;
 use crate::platform::config::ServerConfig;
 use crate::platform::config::hcl::Object;
 use crate::platform::{
@@ -264,7 +266,7 @@ impl KubernetesPlatform {
         let (name, member) = (self.trial_name(ordinal), self.layout.member(ordinal));
         let first = self.internal_url(&self.layout.member(0));
         let (text, mut hosts) = config::redirect(&pods.release.config, &first)?;
-        hosts.extend(super::named_host(&first));
+        hosts.extend(named_host(&first));
         let is_follower = |host: &String| {
             let member = host.split('.').next().unwrap_or_default();
             self.layout.ordinal(member).is_ok_and(|it| it > 0)

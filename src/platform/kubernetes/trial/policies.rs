@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::platform::kubernetes::api::fields::list;
-use crate::platform::kubernetes::network::policy::{DIRECTIONS, Members, PLAIN};
+use crate::platform::chart::fields::list;
+use crate::platform::chart::policy::{DIRECTIONS, Members, PLAIN};
 
 /// Returns the `spec` of a policy that allows the trial pods what these policies allow the members.
 ///
@@ -47,7 +47,7 @@ pub(super) fn copy_policies(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::platform::kubernetes::network::policy::Effect;
+    use crate::platform::chart::policy::Effect;
 
     #[test]
     fn trial_pods_may_do_exactly_what_members_may() {

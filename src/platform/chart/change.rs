@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::isolation::{end_isolation, isolate};
+use super::probe::accept_every_state;
 use crate::platform::config::{self, RaftPeers, ServerConfig};
-use crate::platform::kubernetes::pods::probe::accept_every_state;
 use crate::platform::standbys::{ConsistentReads, ReadyServices};
 use crate::platform::{LEAST_PEERS, RaftSwitch, Result};
 
@@ -179,7 +179,7 @@ impl ReleaseEdit {
 }
 
 /// Sets values by their path below `server`.
-pub(super) fn set_values(mut all: Value, values: Vec<(&str, Value)>) -> Value {
+pub(crate) fn set_values(mut all: Value, values: Vec<(&str, Value)>) -> Value {
     for (path, value) in values {
         *path
             .split('.')
@@ -189,7 +189,7 @@ pub(super) fn set_values(mut all: Value, values: Vec<(&str, Value)>) -> Value {
 }
 
 /// Returns a configuration as a value of the chart. One that was a map stays one.
-pub(super) fn config_value(config: &str) -> Value {
+pub(crate) fn config_value(config: &str) -> Value {
     let map = serde_json::from_str(config).ok().filter(Value::is_object);
     map.unwrap_or_else(|| json!(config))
 }

@@ -56,7 +56,7 @@ fn dns_names(pem: &[u8]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use crate::platform::certificate::*;
 
     /// For `*.openbao-internal`, `openbao.internal.example` and 127.0.0.1.
     const CERTIFICATE: &str = "\

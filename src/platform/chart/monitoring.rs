@@ -9,7 +9,7 @@ use super::change::is_on;
 use crate::platform::config::MetricsAccess;
 
 /// The alerts, as items of a list of rules.
-const ALERTS: &str = include_str!("../../../../docs/alerts.yaml");
+const ALERTS: &str = include_str!("../../../docs/alerts.yaml");
 const GUIDE: &str = "see `baoctl docs monitoring`";
 
 /// The change of a release's monitoring.
@@ -90,7 +90,7 @@ impl MonitoringEdit {
     }
 
     /// Adds the alerts to the values that helm lays over `values`. A list replaces the one below.
-    pub(super) fn add_alerts(self, values: &Value, overlay: &mut Value) {
+    pub(crate) fn add_alerts(self, values: &Value, overlay: &mut Value) {
         let parse = |it: String| serde_saphyr::from_str::<Vec<Value>>(&it).ok();
         let Some(alerts) = self.alerts.and_then(parse) else {
             return;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::platform::kubernetes::api::fields::list;
+use super::fields::list;
 
 /// The kinds that are judged. Those of Cilium belong to [`CILIUM_GROUP`].
 pub const PLAIN: &str = "NetworkPolicy";

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
+use super::fields::{list, text};
 use super::policy::{DIRECTIONS, Direction, Effect, Members, PLAIN};
-use crate::platform::kubernetes::api::fields::{list, text};
 
 /// The label of a schedule's objects and pods; its value is the release.
 pub(crate) const BACKUP_LABEL: &str = "baoctl/backup";
