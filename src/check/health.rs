@@ -20,10 +20,8 @@ use crate::context::{
     START_PLUGIN, Source, Survey, VolumeStores, blocking, is_set_back,
 };
 use crate::event::{Fanout, Level};
-use crate::model::counted;
-use crate::model::{CheckStatus, Finding, StorageKind, parse_version};
+use crate::model::{CheckStatus, Finding, StorageKind, counted, parse_version};
 use crate::platform::SecretName;
-use crate::platform::kubernetes::KubernetesPlatform;
 
 /// The files of a server hold its data, the log of it and free pages: up to this many times the data.
 const USUAL_GROWTH: u64 = 4;
@@ -38,7 +36,6 @@ type NextStep = (&'static str, String);
 /// The cluster to check.
 pub(crate) struct HealthCheck<'a> {
     pub(crate) ctx: &'a Context,
-    pub(crate) kubernetes: Option<&'a KubernetesPlatform>,
     /// Adds the flags of the target to a command of baoctl.
     pub(crate) command: &'a dyn Fn(&str) -> String,
 }
@@ -109,7 +106,7 @@ impl HealthCheck<'_> {
             &members.situation.verdict,
         );
         self.check_members(&members, &mut found)?;
-        if let Some(platform) = self.kubernetes {
+        if let Some(platform) = ctx.platform.surroundings() {
             found.extend(platform.inspect_initializers().await);
         }
         // A volume that cannot be read has a finding of its own.
@@ -180,15 +177,14 @@ impl HealthCheck<'_> {
             .as_ref()
             .map_or("land --repo DIR", |_| "land");
         let [land, schedule] = [land, "backup --schedule"].map(self.command);
-        match self.kubernetes {
-            Some(platform) => found.extend(platform.inspect_health(&land, &schedule).await?),
-            None if ctx.platform.stops_sealed_source() => {
-                scheduled::check_host_schedule(&ctx.first()?, keys, &schedule, found).await?;
-            }
-            None => {
-                let hint = self.suggest("backup");
-                found.warn("raft-backup", "local servers have no schedule", hint);
-            }
+        let (first, scheduler) = (ctx.first()?, ctx.platform.scheduler());
+        if let Some(platform) = ctx.platform.surroundings() {
+            found.extend(platform.inspect_health(&land, &schedule).await?);
+        } else if let Some(timer) = scheduler.and_then(|it| it.check_timer(&first, &schedule)) {
+            scheduled::check_host_schedule(timer, keys, found).await?;
+        } else {
+            let hint = self.suggest("backup");
+            found.warn("raft-backup", "local servers have no schedule", hint);
         }
         for (member, _) in &serving {
             let volume = ctx.platform.volume(member).await.map_err(Into::into);
@@ -250,7 +246,7 @@ impl HealthCheck<'_> {
 
     async fn check_unsealer(&self, status: &SealStatus, found: &mut Findings) {
         let id = "server-restart";
-        let unsealer = match self.kubernetes {
+        let unsealer = match self.ctx.platform.surroundings() {
             _ if status.recovery_seal => Ok(Some("the seal".to_owned())),
             Some(platform) => platform.find_unsealer().await.map_err(Into::into),
             None => Ok(None),

@@ -145,7 +145,6 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
     ctx.observe_auto_seal().await;
     let health = HealthCheck {
         ctx,
-        kubernetes: target.kubernetes.as_deref(),
         command: &|it| target.command(it),
     };
     let found = health.find_backup_source().await.map_err(describe_error)?;

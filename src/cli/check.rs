@@ -165,7 +165,6 @@ async fn check_health(
     };
     let health = HealthCheck {
         ctx,
-        kubernetes: target.kubernetes.as_deref(),
         command: &|it| target.command(it),
     };
     let mut report = health.run().await.map_err(failed)?;

@@ -28,6 +28,7 @@ mod servers;
 mod settings;
 pub(crate) mod standbys;
 mod stores;
+mod surroundings;
 mod volumes;
 
 use std::path::Path;
@@ -57,6 +58,7 @@ pub use servers::{Instance, Servers};
 pub(crate) use settings::KEPT_SETTINGS;
 pub use settings::{NewSeal, SealStage, ServerChange, ServerSettings, TransitAccess};
 pub use stores::{FoundStore, SourceDirectory, Stores};
+pub use surroundings::Surroundings;
 pub use volumes::{StagedData, Volume, Volumes};
 
 use crate::journal::Armed;
@@ -129,6 +131,10 @@ pub trait Platform:
     }
     /// Returns what finds other stores on a volume; `None` if the platform does not have it.
     fn stores(&self) -> Option<&dyn Stores> {
+        None
+    }
+    /// Returns what checks the objects around a cluster; `None` if the platform does not have it.
+    fn surroundings(&self) -> Option<&dyn Surroundings> {
         None
     }
     /// Returns an option of an external storage's stanza, if it is set.

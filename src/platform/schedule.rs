@@ -95,6 +95,12 @@ pub trait Scheduler: Send + Sync {
     async fn find_newest(&self, of: &Schedule, scratch: &Path, armed: &Armed) -> Result<PathBuf>;
     /// Keeps the job from removing the snapshot of this name, in place of the last verified one.
     async fn mark_verified(&self, of: &Schedule, name: &str, armed: &Armed) -> Result<()>;
+    /// Checks the timer of a server on this machine; `None` if no timer runs the jobs.
+    ///
+    /// Also returns the file of its last success. `schedule` is the command that sets it up.
+    fn check_timer(&self, _server: &str, _schedule: &str) -> Option<(Finding, Option<PathBuf>)> {
+        None
+    }
     /// Returns the bytes that its snapshots can take, if that is known.
     async fn measure_room(&self, _: &Schedule) -> Option<u64> {
         None

@@ -1,20 +1,17 @@
 //! Judges the schedule of a host by its newest file.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::check::{Findings, SnapshotFile};
 use crate::context::{Keys, Result, blocking};
-use crate::model::{CheckStatus, SilentMeter};
-use crate::platform::host::check_timer;
+use crate::model::{CheckStatus, Finding, SilentMeter};
 
-/// Checks the timer, and opens what it has saved last. `schedule` is the command that sets it up.
+/// Adds the finding about a timer, once the file that it has saved last is opened.
 pub(super) async fn check_host_schedule(
-    server: &str,
+    (mut finding, newest): (Finding, Option<PathBuf>),
     keys: Keys,
-    schedule: &str,
     found: &mut Findings,
 ) -> Result<()> {
-    let (mut finding, newest) = check_timer(server, schedule);
     if let Some(file) = newest {
         let (job, name) = (finding.message, file.display().to_string());
         finding.message = match blocking(move || Result::Ok(open_file(&file, &keys))).await? {

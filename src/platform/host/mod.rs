@@ -29,4 +29,3 @@ mod writable;
 pub use platform::HostPlatform;
 pub(crate) use platform::WORK;
 pub(crate) use release::find_changed_file;
-pub(crate) use timer::check_timer;

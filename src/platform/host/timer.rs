@@ -62,7 +62,7 @@ fn find_next_elapse(unit: &str, after: Timestamp) -> Option<Timestamp> {
 /// Checks that the timer runs, and its last success. `schedule` is the command that sets it up.
 ///
 /// Also returns the file of that success. The hint of a passed check is for a flaw of that file.
-pub(crate) fn check_timer(server: &str, schedule: &str) -> (Finding, Option<PathBuf>) {
+fn check_timer(server: &str, schedule: &str) -> (Finding, Option<PathBuf>) {
     let unit = name_unit(server);
     let timer = format!("{unit}.timer");
     if systemctl(&["is-active", &timer]).is_err() || systemctl(&["is-enabled", &timer]).is_err() {
@@ -238,6 +238,10 @@ impl HostPlatform {
 
 #[async_trait]
 impl Scheduler for HostPlatform {
+    fn check_timer(&self, server: &str, schedule: &str) -> Option<(Finding, Option<PathBuf>)> {
+        Some(check_timer(server, schedule))
+    }
+
     async fn plan_schedule(&self, schedule: &Schedule) -> Result<Vec<String>> {
         systemctl(&["show", "--property=Version"])?;
         let times = run("systemd-analyze", &["calendar", "--", &schedule.when]).map_err(|why| {

@@ -402,6 +402,10 @@ impl Platform for KubernetesPlatform {
         Some(self)
     }
 
+    fn surroundings(&self) -> Option<&dyn crate::platform::Surroundings> {
+        Some(self)
+    }
+
     async fn read_storage_option(&self, name: &str) -> Result<Option<String>> {
         crate::platform::external::read_option(&self.config_text().await?, name)
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use async_trait::async_trait;
 use croner::parser::CronParser;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ZonedDateTime};
@@ -11,16 +12,15 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::template::has_unseal_script;
 use super::{Findings, pass, warn};
-use crate::model::Finding;
-use crate::model::counted;
+use crate::model::{Finding, counted};
 use crate::platform::kubernetes::KubernetesPlatform;
 use crate::platform::prelude::*;
 use crate::platform::schedule::judge_job;
-use crate::platform::{Result, SuspendedBy, name_some};
+use crate::platform::{Result, Surroundings, SuspendedBy, name_some};
 
-impl KubernetesPlatform {
-    /// Checks the objects around a cluster. `land` and `schedule` are commands for the hints.
-    pub(crate) async fn inspect_health(&self, land: &str, schedule: &str) -> Result<Vec<Finding>> {
+#[async_trait]
+impl Surroundings for KubernetesPlatform {
+    async fn inspect_health(&self, land: &str, schedule: &str) -> Result<Vec<Finding>> {
         let mut found = Findings(self.inspect_guard_rails(&[]).await?);
         // It tries a change, for which a reader has no right.
         found.0.retain(|it| it.id != "raft-policies");
@@ -34,8 +34,7 @@ impl KubernetesPlatform {
         Ok(found.0)
     }
 
-    /// Warns of each Job that would make a second cluster of a member that has lost its volume.
-    pub(crate) async fn inspect_initializers(&self) -> Vec<Finding> {
+    async fn inspect_initializers(&self) -> Vec<Finding> {
         let judge = |names: Vec<String>| {
             if names.is_empty() {
                 return pass("no Job of the namespace initialises a server");
@@ -57,15 +56,16 @@ impl KubernetesPlatform {
         found.0
     }
 
-    /// Names what gives the shares to a member that restarts.
-    pub(crate) async fn find_unsealer(&self) -> Result<Option<String>> {
+    async fn find_unsealer(&self) -> Result<Option<String>> {
         if has_unseal_script(&self.stateful_set().await?) {
             return Ok(Some("a script in its pod".to_owned()));
         }
         let (_, unsealers) = self.search_clients().await?;
         Ok(unsealers.first().map(ToString::to_string))
     }
+}
 
+impl KubernetesPlatform {
     async fn check_spread(&self) -> Result<Finding> {
         let mut nodes = Vec::new();
         for member in self.members() {
