@@ -23,7 +23,7 @@ pub mod files;
 pub mod gitops;
 pub mod journal;
 pub mod model;
-mod operation;
+pub mod operation;
 pub mod plan;
 pub mod platform;
 mod program;
@@ -33,3 +33,6 @@ pub mod runbook;
 pub mod session;
 pub mod storage;
 pub mod ui;
+
+/// The version of this program with its commit, if it was built in a checkout: `0.2.0+1a2b3c4d`.
+const VERSION: &str = env!("BAOCTL_VERSION");

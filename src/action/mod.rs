@@ -76,13 +76,15 @@ pub(crate) use kinds::{Rule, has_property, is_kind, list_kinds_with};
 pub(crate) use return_repository::{RETURN_REPOSITORY, ReturnRepository};
 pub use return_to_source::ReturnToSource;
 pub(crate) use schedule::{plan_commit, plan_schedule};
-pub use spec::ActionSpec;
 pub(crate) use spec::STOP_OTHER_CLUSTER;
-pub use spec::{ADD_MEMBERS, DeclaredImpact, JOIN_CLUSTER, Key, Members, RollTo, STORE_KEYS};
-pub(crate) use support::backup_test::verify_backup;
-pub(crate) use support::previous_release;
+pub use spec::{
+    ADD_MEMBERS, ActionSpec, DeclaredImpact, JOIN_CLUSTER, Key, Members, RollTo, STORE_KEYS,
+};
+pub(crate) use support::backup_test::{check_sealed_entries, verify_backup};
 pub use support::program::OUTPUT_DIRECTORY;
-pub(crate) use support::{credentials, last_writes, mounts, rollback_trial, served_store};
+pub(crate) use support::{
+    credentials, last_writes, mounts, previous_release, rollback_trial, served_store,
+};
 pub(crate) use support::{live_copy::copy_live_data, lost_writes};
 pub(crate) use support::{new_cluster, return_point::RETURN_POINT};
 pub(crate) use verify_keys::VerifyKeys;

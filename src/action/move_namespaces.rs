@@ -41,19 +41,6 @@ struct Row {
     namespace_id: String,
 }
 
-impl Namespace {
-    /// Returns the keys that a server on Raft has for its mounts and auth methods.
-    fn rows(&self) -> BTreeSet<String> {
-        let row = |(table, mount): (&str, &Mount)| {
-            let local = if mount.local { "local-" } else { "" };
-            format!("{}core/{local}{table}/{}", self.prefix(), mount.uuid)
-        };
-        let mounts = self.mounts.values().map(|it| ("mounts", it));
-        let auth = self.auth.values().map(|it| ("auth", it));
-        mounts.chain(auth).map(row).collect()
-    }
-}
-
 #[async_trait]
 impl Action for MoveNamespaces {
     fn title(&self, _: &Context) -> String {
@@ -67,7 +54,7 @@ impl Action for MoveNamespaces {
         let source = ctx.find::<Configuration>().unwrap_or_default();
         for namespace in source.namespaces.values() {
             let prefix = namespace.prefix();
-            for to in namespace.rows() {
+            for to in name_rows(namespace) {
                 let from = to.strip_prefix(&prefix).unwrap_or(&to);
                 calls.extend(calls![
                     "{first}: GET sys/raw/{from}; PUT and GET sys/raw/{to}; DELETE sys/raw/{from}"
@@ -167,7 +154,7 @@ fn require_rollback(error: Error) -> Error {
 
 async fn evidence(ctx: &Context) -> Result<Evidence> {
     let children = ctx.fact::<Configuration>()?.namespaces;
-    let rows: usize = children.values().map(|child| child.rows().len()).sum();
+    let rows: usize = children.values().map(|child| name_rows(child).len()).sum();
     let count = children.len();
     let summary = format!(
         "{rows} mounts and auth methods of {count} child namespaces moved, and tested with a \
@@ -224,7 +211,7 @@ async fn move_tables(ctx: &Context, first: &str, armed: &Armed) -> Result<()> {
     let node = ctx.node(first)?;
     let node = node.as_ref();
     let children: Vec<Namespace> = read_namespaces(node, token).await?.into_values().collect();
-    let rows: usize = children.iter().map(|child| child.rows().len()).sum();
+    let rows: usize = children.iter().map(|child| name_rows(child).len()).sum();
     ctx.meter.total(Unit::Entries, rows as u64);
     for table in TABLES {
         for uuid in node.list(token, &format!("sys/raw/{table}/")).await? {
@@ -236,7 +223,7 @@ async fn move_tables(ctx: &Context, first: &str, armed: &Armed) -> Result<()> {
     }
     for child in &children {
         let found = list_rows(node, token, child).await?;
-        let wrong = found.symmetric_difference(&child.rows()).join(", ");
+        let wrong = found.symmetric_difference(&name_rows(child)).join(", ");
         ensure!(
             wrong.is_empty(),
             "the mount tables of namespace {} do not match its mounts: {wrong}",
@@ -310,4 +297,15 @@ async fn check_restarted_server(ctx: &Context, first: &str, armed: &Armed) -> Re
         differences.join("; ")
     );
     Ok(())
+}
+
+/// Returns the keys that a server on Raft has for its mounts and auth methods.
+fn name_rows(namespace: &Namespace) -> BTreeSet<String> {
+    let row = |(table, mount): (&str, &Mount)| {
+        let local = if mount.local { "local-" } else { "" };
+        format!("{}core/{local}{table}/{}", namespace.prefix(), mount.uuid)
+    };
+    let mounts = namespace.mounts.values().map(|it| ("mounts", it));
+    let auth = namespace.auth.values().map(|it| ("auth", it));
+    mounts.chain(auth).map(row).collect()
 }

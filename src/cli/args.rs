@@ -13,8 +13,7 @@ use crate::attach::{self, Host, Viewer};
 use crate::context::{JOIN_CLUSTER, RepositorySource, RunArguments, SnapshotSource, Source};
 use crate::engine::{StepRange, fact};
 use crate::gitops;
-use crate::operation::RunKind;
-use crate::operation::choose_route;
+use crate::operation::{RunKind, choose_route, command_of, kind_of};
 use crate::runbook::Loaded;
 use crate::session::{
     CLUSTER_ID, Chain, CommandError, Exit, OpenTarget, OrExit, Result, RunOptions, check_range,
@@ -311,10 +310,10 @@ impl SnapshotArgs {
     /// Loads the runbook to try. It restores a snapshot exactly if one is given.
     pub(super) fn load_runbook(&self, name_or_file: Option<&str>) -> Result<Loaded> {
         let snapshot = self.from_snapshot.as_ref();
-        let loaded = load_runbook(name_or_file.unwrap_or(self.kind().default_runbook()))?;
+        let loaded = load_runbook(name_or_file.unwrap_or(command_of(self.kind()).runbook))?;
         let name = &loaded.runbook.name;
-        let kind = RunKind::of(&loaded.runbook);
-        let command = kind.details();
+        let kind = kind_of(&loaded.runbook);
+        let command = command_of(kind);
         let (why, next) = match kind {
             RunKind::Restore if snapshot.is_some() => return Ok(loaded),
             RunKind::Migrate | RunKind::Reseed | RunKind::Scale | RunKind::Repair

@@ -22,7 +22,7 @@ use crate::operation::RunKind;
 use crate::platform::{Schedule, retention};
 use crate::session::{
     CommandError, Exit, OpenTarget, Result, RunOptions, RunSession, blocks_new_run,
-    check_no_outage, lock_run_dir,
+    check_no_outage, load_runbook_of, lock_run_dir,
 };
 use crate::ui;
 
@@ -97,7 +97,7 @@ struct BackupSource<'a> {
 }
 
 pub(super) async fn run(args: Args) -> Result<Exit> {
-    let runbook = RunKind::Migrate.load(None)?;
+    let runbook = load_runbook_of(RunKind::Migrate, None)?;
     let first = args.target.open(true, Some(&runbook)).await?;
     let release = first.platform.release().await.map_err(describe_error)?;
     let replicas = release.replicas.max(1);

@@ -6,6 +6,7 @@ use super::args::{OutputArgs, RepositoryArgs, RunbookArgs, SnapshotArgs, add_clu
 use super::keys::KeysArgs;
 use super::reads::{choose_reads, keep_reads};
 use super::target::TargetArgs;
+use crate::action::check_sealed_entries;
 use crate::check::{AddressTest, HealthCheck};
 use crate::context::{Context, DataOrigin, Keys, RunArguments};
 use crate::engine::StepRange;
@@ -15,7 +16,7 @@ use crate::model::{CheckStatus, Finding, Mode};
 use crate::operation::RunKind;
 use crate::session::{
     Chain, ChainRun, CommandError, Exit, OpenTarget, Result, RunOptions, RunSession,
-    blocks_new_run, check_no_outage, lock_run_dir,
+    blocks_new_run, check_no_outage, load_runbook_of, lock_run_dir,
 };
 use crate::{check, context};
 
@@ -64,7 +65,7 @@ pub struct Args {
 pub(super) async fn run(mut args: Args) -> Result<Exit> {
     let named = args.runbook.runbook.as_deref();
     let runbook = if args.vault.is_some() {
-        RunKind::Vault.load(named)?
+        load_runbook_of(RunKind::Vault, named)?
     } else {
         let named = args.target.runbook(args.snapshot.kind(), named);
         args.snapshot.load_runbook(named)?
@@ -235,7 +236,7 @@ async fn check_entries(
         "a change of the seal is unfinished"
     } else if !has_remote_run && let Ok(_lock) = lock_run_dir(target) {
         // A target has one scratch server.
-        return health.check_sealed_entries(&Armed::for_backup()).await;
+        return check_sealed_entries(health, &Armed::for_backup()).await;
     } else {
         "a run may be using the scratch server"
     };

@@ -116,7 +116,7 @@ const TASKS: [(&str, &[&str]); 8] = [
 
 /// Move an OpenBao server from file storage to a Raft cluster, without losing data.
 #[derive(Debug, Parser)]
-#[command(name = "baoctl", version = crate::model::VERSION, max_term_width = 100)]
+#[command(name = "baoctl", version = crate::VERSION, max_term_width = 100)]
 #[command(after_help = BEGIN, after_long_help = AFTER_HELP)]
 pub struct Cli {
     #[command(subcommand)]

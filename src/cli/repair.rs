@@ -12,7 +12,7 @@ use super::join::read_address;
 use super::keys::is_stream;
 use super::restore::check_token_file;
 use super::run::StartArgs;
-use crate::operation::RunKind;
+use crate::operation::{RunKind, command_of};
 use crate::session::{Exit, Result, RunOptions};
 use crate::storage::input::{Input, Preference};
 
@@ -74,7 +74,9 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
     start.arguments.loses_writes = args.lose_writes;
     start.arguments.loses_entries = args.lose_entries;
     (start.only_unseals, start.target.judges_set_back) = (args.only_unseal, true);
-    let target = start.count_members(RunKind::Repair.command()).await?;
+    let target = start
+        .count_members(command_of(RunKind::Repair).name)
+        .await?;
     let backup = args
         .from_backup
         .map(|it| unpack_backup(it, target.platform.run_dir()));

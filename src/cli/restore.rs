@@ -7,7 +7,7 @@ use super::join::read_address;
 use super::run::StartArgs;
 use crate::check::find_existing_data;
 use crate::context::SnapshotSource;
-use crate::operation::RunKind;
+use crate::operation::{RunKind, command_of};
 use crate::session::{Exit, OpenTarget, Result, RunOptions, blocks_new_run};
 use crate::storage::input::Preference;
 
@@ -86,7 +86,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         };
         args.start.arguments.overwrite = Some(run.clone());
         args.start
-            .count_members(RunKind::Overwrite.command())
+            .count_members(command_of(RunKind::Overwrite).name)
             .await?;
         return args.start.start(RunKind::Overwrite, options).await;
     }

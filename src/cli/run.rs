@@ -14,11 +14,11 @@ use crate::context::{Request, RunArguments};
 use crate::engine::StepRange;
 use crate::journal::State;
 use crate::model::Mode;
-use crate::operation::RunKind;
+use crate::operation::{RunKind, command_of};
 use crate::platform::standbys::{CONSISTENT_READS, STANDBY_READS};
 use crate::session::{
     CleanupOptions, CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunOptions,
-    RunSession, blocks_new_run, check_range, keep_target_inputs, show_error,
+    RunSession, blocks_new_run, check_range, keep_target_inputs, load_runbook_of, show_error,
 };
 
 /// Flags of every command that starts a run.
@@ -71,7 +71,7 @@ impl StartArgs {
         repository: RepositoryArgs,
         request: impl AsyncFnOnce(&OpenTarget) -> Result<Request>,
     ) -> Result<Exit> {
-        let target = self.count_members(kind.command()).await?;
+        let target = self.count_members(command_of(kind).name).await?;
         let options = RunOptions {
             request: Some(request(&target).await?),
             repository: repository.source()?,
@@ -87,7 +87,7 @@ impl StartArgs {
             let why = format!("`baoctl {command}` has no outage that --max-outage could limit");
             return Exit::Usage.refuse(why, "the same command without it");
         }
-        let gives_up = self.runbook.standby_reads && command != RunKind::Upgrade.command();
+        let gives_up = self.runbook.standby_reads && command != command_of(RunKind::Upgrade).name;
         if self.runbook.consistent_reads || gives_up {
             let flag = if gives_up {
                 STANDBY_READS
@@ -113,14 +113,16 @@ impl StartArgs {
         kind: RunKind,
         own: impl FnOnce(&OpenTarget) -> Result<RunOptions>,
     ) -> Result<Exit> {
-        let command = kind.details();
+        let command = command_of(kind);
         if let (Some(next), PlatformKind::Host) = (command.on_host, self.target.kind()) {
             let why = format!("`baoctl {}` works on Kubernetes only", command.name);
             return Exit::Usage.refuse(why, next);
         }
         let named = self.runbook.runbook.as_deref();
         let named = self.target.runbook(command.kind, named);
-        let runbook = self.runbook.set_voters(command.load(named)?)?;
+        let runbook = self
+            .runbook
+            .set_voters(load_runbook_of(command.kind, named)?)?;
         let range = self.steps.range();
         check_range(&runbook, &range, None)?;
         let members = runbook.runbook.replicas;

@@ -7,7 +7,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Once};
 
-use clap::builder::PossibleValue;
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 
 use super::reads::find_reads;
@@ -80,7 +80,7 @@ pub struct TargetArgs {
     pub kubeconfig: Option<PathBuf>,
     /// Driver that changes the release: helm (the one on the PATH, or `$BAOCTL_HELM`), flux (helm, for a release of Flux),
     /// manifests (server-side apply), or manual (you change it while the run waits) [default: the one that fits the release]
-    #[arg(long, help_heading = RELEASE, hide_possible_values = true)]
+    #[arg(long, help_heading = RELEASE, hide_possible_values = true, value_parser = driver_parser())]
     pub driver: Option<DriverKind>,
     /// With --driver manifests: take over fields that other managers own, such as kubectl
     #[arg(long, help_heading = RELEASE)]
@@ -118,16 +118,6 @@ pub struct TargetArgs {
     /// The run that the command acts on.
     #[arg(skip)]
     pub(super) choice: Choice,
-}
-
-impl ValueEnum for DriverKind {
-    fn value_variants<'a>() -> &'a [Self] {
-        &Self::ALL
-    }
-
-    fn to_possible_value(&self) -> Option<PossibleValue> {
-        Some(PossibleValue::new(self.name()))
-    }
 }
 
 pub(super) const DEFAULT_RELEASE: &str = "openbao";
@@ -498,6 +488,11 @@ pub(super) fn cluster_error(error: &platform::Error, next: Vec<String>) -> Comma
 pub(super) fn path_part(name: &str) -> String {
     let is_plain = |it: char| it.is_ascii_alphanumeric() || "._-".contains(it);
     name.replace(|it| !is_plain(it), "_")
+}
+
+fn driver_parser() -> impl TypedValueParser<Value = DriverKind> {
+    let names = PossibleValuesParser::new(DriverKind::ALL.map(DriverKind::name));
+    names.try_map(|it| DriverKind::named(&it).ok_or("no driver has this name"))
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ use crate::engine::fact;
 use crate::files::file_error;
 use crate::journal::State;
 use crate::model::{Mode, StorageKind};
-use crate::operation::RunKind;
+use crate::operation::{RunKind, command_of};
 use crate::platform::Release;
 use crate::runbook::Loaded;
 use crate::session::{
@@ -140,7 +140,7 @@ fn find_runbook(target: &OpenTarget, named: Option<&str>) -> Result<Loaded> {
     let named = named.map(load_runbook).transpose()?;
     let unfinished = target.state().filter(|state| state.ended_at().is_none());
     let Some(recorded) = unfinished.as_ref().and_then(State::runbook) else {
-        return named.map_or_else(|| load_runbook(RunKind::Migrate.default_runbook()), Ok);
+        return named.map_or_else(|| load_runbook(command_of(RunKind::Migrate).runbook), Ok);
     };
     if named.is_some_and(|named| named.runbook.name != recorded.name) {
         let why = format!(

@@ -45,6 +45,8 @@ pub struct Engine<'plan> {
     pub interrupt: Interrupt,
     /// The name that the operator types to confirm an outage.
     pub confirmation_name: String,
+    /// The version of this program, for the journal.
+    pub version: &'static str,
 }
 
 /// The end of a run without an error.

@@ -66,9 +66,8 @@ pub enum Error {
     },
     /// A later version of this tool wrote it.
     #[error(
-        "the journal {} has {what} in line {line}, which baoctl {} does not know; use {}",
+        "the journal {} has {what} in line {line}, which this baoctl does not know; use {}",
         path.display(),
-        crate::model::VERSION,
         written_by.as_ref().map_or_else(|| "a later one".to_owned(), |by| format!("baoctl {by} or later"))
     )]
     Newer {

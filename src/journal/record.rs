@@ -269,14 +269,15 @@ pub fn millis(time: Duration) -> u64 {
 }
 
 impl Record {
-    /// The record with which this process continues a run.
+    /// The record with which this process, of this version of baoctl, continues a run.
     pub fn resumed(
+        version: &str,
         runbook: Option<RunbookText>,
         max_outage: Option<Duration>,
         cleanup: bool,
     ) -> Self {
         Self::Resumed {
-            baoctl: crate::model::VERSION.to_owned(),
+            baoctl: version.to_owned(),
             pid: std::process::id(),
             runbook,
             max_outage_ms: max_outage.map(millis),

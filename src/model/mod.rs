@@ -24,6 +24,3 @@ pub use run::{
 pub use shell::{kubectl, quote};
 pub use target::{StorageKind, Target, parse_version};
 pub(crate) use target::{is_same_series, read_version, without_build};
-
-/// The version of this program with its commit, if it was built in a checkout: `0.2.0+1a2b3c4d`.
-pub(crate) const VERSION: &str = env!("BAOCTL_VERSION");

@@ -31,54 +31,43 @@ use crate::context::{ChildNamespaces, Context};
 use crate::journal::State;
 use crate::runbook::{Loaded, Runbook};
 
-impl RunKind {
-    /// Returns the kind of a runbook.
-    pub fn of(runbook: &Runbook) -> Self {
-        of(runbook).profile().command.kind
-    }
+/// Returns the kind of a runbook.
+pub fn kind_of(runbook: &Runbook) -> RunKind {
+    of(runbook).profile().command.kind
+}
 
-    fn operation(self) -> &'static dyn Operation {
-        match self {
-            Self::Migrate => &migrate::MIGRATE,
-            Self::Vault => &vault::VAULT,
-            Self::Restore => &restore::Restore,
-            Self::Reseed => &reseed::RESEED,
-            Self::Scale => &scale::Scale,
-            Self::Join => &join::Join,
-            Self::MigrateSeal => &seal::MigrateSeal,
-            Self::RotateKeys => &keys::RotateKeys,
-            Self::Upgrade => &upgrade::Upgrade,
-            Self::Repair => &repair::Repair,
-            Self::Overwrite => &overwrite::Overwrite,
-            Self::Schedule => &schedule::ScheduleBackups,
-        }
+fn of_kind(kind: RunKind) -> &'static dyn Operation {
+    match kind {
+        RunKind::Migrate => &migrate::MIGRATE,
+        RunKind::Vault => &vault::VAULT,
+        RunKind::Restore => &restore::Restore,
+        RunKind::Reseed => &reseed::RESEED,
+        RunKind::Scale => &scale::Scale,
+        RunKind::Join => &join::Join,
+        RunKind::MigrateSeal => &seal::MigrateSeal,
+        RunKind::RotateKeys => &keys::RotateKeys,
+        RunKind::Upgrade => &upgrade::Upgrade,
+        RunKind::Repair => &repair::Repair,
+        RunKind::Overwrite => &overwrite::Overwrite,
+        RunKind::Schedule => &schedule::ScheduleBackups,
     }
+}
 
-    pub(crate) const fn details(self) -> &'static Command {
-        match self {
-            Self::Migrate => &migrate::COMMAND,
-            Self::Vault => &vault::COMMAND,
-            Self::Restore => &restore::COMMAND,
-            Self::Reseed => &reseed::COMMAND,
-            Self::Scale => &scale::COMMAND,
-            Self::Join => &join::COMMAND,
-            Self::MigrateSeal => &seal::COMMAND,
-            Self::RotateKeys => &keys::COMMAND,
-            Self::Upgrade => &upgrade::COMMAND,
-            Self::Repair => &repair::COMMAND,
-            Self::Overwrite => &overwrite::COMMAND,
-            Self::Schedule => &schedule::COMMAND,
-        }
-    }
-
-    /// Returns the command that starts such a run.
-    pub const fn command(self) -> &'static str {
-        self.details().name
-    }
-
-    /// Returns the name of the runbook that the command follows by default.
-    pub const fn default_runbook(self) -> &'static str {
-        self.details().runbook
+/// Returns the command that starts runs of this kind.
+pub(crate) const fn command_of(kind: RunKind) -> &'static Command {
+    match kind {
+        RunKind::Migrate => &migrate::COMMAND,
+        RunKind::Vault => &vault::COMMAND,
+        RunKind::Restore => &restore::COMMAND,
+        RunKind::Reseed => &reseed::COMMAND,
+        RunKind::Scale => &scale::COMMAND,
+        RunKind::Join => &join::COMMAND,
+        RunKind::MigrateSeal => &seal::COMMAND,
+        RunKind::RotateKeys => &keys::COMMAND,
+        RunKind::Upgrade => &upgrade::COMMAND,
+        RunKind::Repair => &repair::COMMAND,
+        RunKind::Overwrite => &overwrite::COMMAND,
+        RunKind::Schedule => &schedule::COMMAND,
     }
 }
 
@@ -88,18 +77,14 @@ pub(crate) const PLAIN: &dyn Operation = &plain::Plain;
 /// Returns the operation of a runbook. Without the field `operation`, its actions decide.
 pub(crate) fn of(runbook: &Runbook) -> &'static dyn Operation {
     let guess = || RunKind::of_actions(|kind| has(runbook, kind));
-    runbook
-        .operation
-        .or_else(guess)
-        .map_or(PLAIN, RunKind::operation)
+    runbook.operation.or_else(guess).map_or(PLAIN, of_kind)
 }
 
 /// Returns the operation of a recorded run; by its actions if its runbook cannot be read.
 pub(crate) fn of_run(state: &State) -> &'static dyn Operation {
     match state.runbook().map(Loaded::recorded) {
         Some(Ok(loaded)) => of(&loaded.runbook),
-        _ => RunKind::of_actions(|kind| state.count_intents(kind) > 0)
-            .map_or(PLAIN, RunKind::operation),
+        _ => RunKind::of_actions(|kind| state.count_intents(kind) > 0).map_or(PLAIN, of_kind),
     }
 }
 

@@ -1,5 +1,7 @@
 //! The errors of the platforms.
 
+use crate::journal::JournalCopyError;
+
 /// The result of a platform call.
 pub type Result<T> = std::result::Result<T, Error>;
 
@@ -123,3 +125,11 @@ macro_rules! ensure {
     };
 }
 pub(crate) use {bail, ensure, refused};
+
+impl From<Error> for JournalCopyError {
+    fn from(error: Error) -> Self {
+        Self::Unavailable {
+            why: error.to_string(),
+        }
+    }
+}

@@ -15,7 +15,7 @@ use crate::engine::{Engine, Error};
 use crate::event::Confirmation;
 use crate::journal::{self, Phase, State};
 use crate::model::{Failure, Finding, Impact, Mode, quote};
-use crate::operation::{RunKind, faster_runbook};
+use crate::operation::{RunKind, command_of, faster_runbook};
 use crate::rollback::Rollback;
 
 const PREFLIGHT: &str = "preflight";
@@ -175,7 +175,7 @@ fn lose_or_migrate_commands(session: &RunSession, state: Option<&State>) -> Vec<
     });
     let mut kept = session.current_inputs(state);
     kept.retain(|name, _| name != LOSE_DATA && name != SOPS_FILE);
-    let migrate = replace_runbook(&session.runbook, RunKind::Migrate.default_runbook());
+    let migrate = replace_runbook(&session.runbook, command_of(RunKind::Migrate).runbook);
     let migrate = migrate.map(|runbook| start_command(&runbook, &kept));
     let commands = itertools::chain([lose], migrate);
     commands.map(|it| session.complete_command(&it)).collect()
@@ -262,7 +262,7 @@ fn cure_commands(session: &RunSession, state: Option<&State>, remedy: &Remedy) -
     };
     let limit = limit_flag(session, state);
     let first = |kind: RunKind| {
-        let words = format!("{}{dry_run}", kind.details().usage());
+        let words = format!("{}{dry_run}", command_of(kind).usage());
         vec![target.command(&continue_command(&words, &inputs))]
     };
     match remedy {

@@ -136,7 +136,7 @@ impl RunSession {
         let (target, is_dry_run) = (&self.target, self.command.is_dry_run());
         let path = |_: &SharedJournal| target.journal.display().to_string();
         engine.observer.observe(&Event::Banner(Banner {
-            baoctl: crate::model::VERSION.to_owned(),
+            baoctl: crate::VERSION.to_owned(),
             run: self.run.to_string(),
             mode: if is_dry_run { Mode::DryRun } else { self.mode },
             runbook: engine.plan.name.clone(),

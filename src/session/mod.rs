@@ -45,7 +45,7 @@ pub(crate) use next_command::keep_target_inputs;
 pub use next_command::keys_flag;
 pub use rehearsal::{KEEP, show_action};
 pub use run::{RunCommand, RunIo, RunOptions, RunSession};
-pub use runbook::{load as load_runbook, load_recorded, recorded_voters};
+pub use runbook::{load as load_runbook, load_recorded, load_runbook_of, recorded_voters};
 pub use serving::{blocks_new_run, describe_changes};
 pub use signals::stop_on_signal;
 pub use target::{Inputs, JOURNAL, OpenTarget, TargetFlags, copied_state, join_flags};

@@ -13,7 +13,7 @@ use crate::context::{
 };
 use crate::journal::State;
 use crate::model::quote;
-use crate::operation::{self, RunKind};
+use crate::operation::{self, RunKind, command_of};
 use crate::platform::standbys::STANDBY_READS;
 use crate::runbook::Loaded;
 
@@ -120,7 +120,7 @@ fn runbook_flags(runbook: &Loaded, default: &str, inputs: &Inputs) -> String {
     let has_other_voters = own.is_ok_and(|own| own.runbook.replicas != voters)
         && super::find_request(inputs).is_none()
         && !inputs.contains_key(OVERWRITE)
-        && default != RunKind::Repair.default_runbook();
+        && default != command_of(RunKind::Repair).runbook;
     join_flags([
         ("runbook", Some(named).filter(|it| it != default)),
         ("voters", has_other_voters.then(|| voters.to_string())),

@@ -164,7 +164,7 @@ impl RunSession {
         inputs.extend(operation.map(|it| (OPERATION.to_owned(), it)));
         let header = Header {
             format: journal::FORMAT,
-            baoctl: crate::model::VERSION.to_owned(),
+            baoctl: crate::VERSION.to_owned(),
             run: self.run,
             mode: self.mode,
             runbook: RunbookText::from(&self.runbook),
@@ -207,7 +207,12 @@ impl RunSession {
             let recorded = journal.state().runbook();
             let is_edited = recorded.is_some_and(|text| text.sha256 != session.runbook.sha256);
             let edited = is_edited.then(|| RunbookText::from(&session.runbook));
-            journal.append(Record::resumed(edited, session.options.max_outage, false))?;
+            journal.append(Record::resumed(
+                crate::VERSION,
+                edited,
+                session.options.max_outage,
+                false,
+            ))?;
         }
         session.command = command;
         session.is_resumed = true;
@@ -278,6 +283,7 @@ impl RunSession {
             operator: io.operator.clone(),
             interrupt: io.interrupt.clone(),
             confirmation_name: self.target.platform.target().namespace,
+            version: crate::VERSION,
         }
     }
 

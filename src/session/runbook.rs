@@ -6,31 +6,24 @@ use crate::model::quote;
 use crate::operation::{self, RunKind};
 use crate::runbook::{self, Loaded};
 
-impl RunKind {
-    /// Loads the named runbook, or the default one. A runbook of another kind is refused with its own command.
-    pub fn load(self, name_or_file: Option<&str>) -> Result<Loaded> {
-        self.details().load(name_or_file)
+/// Loads the named runbook, or the default one. A runbook of another kind is refused with its own command.
+pub fn load_runbook_of(kind: RunKind, name_or_file: Option<&str>) -> Result<Loaded> {
+    let command = operation::command_of(kind);
+    let loaded = load(name_or_file.unwrap_or(command.runbook))?;
+    let profile = operation::of(&loaded.runbook).profile();
+    let (found, does, name) = (profile.command, profile.purpose, &loaded.runbook.name);
+    if found == command {
+        return Ok(loaded);
     }
-}
-
-impl operation::Command {
-    pub(crate) fn load(&self, name_or_file: Option<&str>) -> Result<Loaded> {
-        let loaded = load(name_or_file.unwrap_or(self.runbook))?;
-        let profile = operation::of(&loaded.runbook).profile();
-        let (found, does, name) = (profile.command, profile.purpose, &loaded.runbook.name);
-        if found == self {
-            return Ok(loaded);
-        }
-        let mut next = format!("baoctl {}", found.usage());
-        if name != found.runbook {
-            next = format!("{next} --runbook {}", quote(name_or_file.unwrap_or(name)));
-        }
-        let why = format!(
-            "the runbook `{name}` {does}, which `baoctl {}` does not do",
-            self.name
-        );
-        Exit::Usage.refuse(why, next)
+    let mut next = format!("baoctl {}", found.usage());
+    if name != found.runbook {
+        next = format!("{next} --runbook {}", quote(name_or_file.unwrap_or(name)));
     }
+    let why = format!(
+        "the runbook `{name}` {does}, which `baoctl {}` does not do",
+        command.name
+    );
+    Exit::Usage.refuse(why, next)
 }
 
 /// Loads a runbook by its built-in name or its file.

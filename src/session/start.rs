@@ -22,7 +22,7 @@ use crate::engine::{EARLIER_ROLLBACKS, Interrupt};
 use crate::event::{AutoApprove, Fanout};
 use crate::journal::{self, Header, Journal, State};
 use crate::model::Mode;
-use crate::operation::{self, RunKind};
+use crate::operation::{self, RunKind, command_of};
 use crate::runbook::Loaded;
 use crate::ui;
 
@@ -38,7 +38,7 @@ impl RunSession {
         let mut chain = Chain::of(&target).await?;
         check_chain_unlocked(&target, &chain)?;
         let profile = operation::of(&runbook.runbook).profile();
-        let is_repair = profile.is_started_by(RunKind::Repair.command());
+        let is_repair = profile.is_started_by(command_of(RunKind::Repair).name);
         chain.waiting = chain
             .summarize()
             .waiting

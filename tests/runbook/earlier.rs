@@ -7,6 +7,7 @@ use baoctl::action::{ActionSpec, DeclaredImpact};
 use baoctl::contract::RunKind;
 use baoctl::engine::StepRange;
 use baoctl::journal::State;
+use baoctl::operation::kind_of;
 use baoctl::runbook::{Loaded, ManualStep};
 
 fn read(name: &str) -> String {
@@ -27,7 +28,7 @@ fn earlier_built_in_runbooks_are_valid_and_keep_their_meaning() {
     ] {
         let text = read(name);
         let loaded = Loaded::parse(&text, name, None).unwrap();
-        assert_eq!((RunKind::of(&loaded.runbook), &loaded.text), (kind, &text));
+        assert_eq!((kind_of(&loaded.runbook), &loaded.text), (kind, &text));
         assert_eq!(loaded.warnings, []);
         assert_eq!(
             loaded.runbook.step("land").unwrap().manual,

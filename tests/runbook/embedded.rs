@@ -3,6 +3,7 @@
 use baoctl::contract::RunKind;
 use baoctl::journal::RunbookText;
 use baoctl::model::Impact;
+use baoctl::operation::kind_of;
 use baoctl::runbook::{EMBEDDED, Error, Loaded, Runbook, Step, diff, schema};
 
 #[test]
@@ -15,7 +16,7 @@ fn built_in_runbooks_match_their_snapshots() {
             operation: None,
             ..loaded.runbook.clone()
         };
-        assert_eq!(loaded.runbook.operation, Some(RunKind::of(&unnamed)));
+        assert_eq!(loaded.runbook.operation, Some(kind_of(&unnamed)));
         // `bao operator migrate` and a join need no `init` and no restore.
         let first_once = text.contains("- init: {}").then_some("init");
         let is_once = |step: &&Step| step.actions.iter().any(|it| it.impact() == Impact::Once);

@@ -67,36 +67,37 @@ fn judge_trial(trial: &SealTrial) -> Option<Finding> {
     })
 }
 
-impl HealthCheck<'_> {
-    /// Tests the seal and each entry of the members of a cluster with auto-unseal.
-    pub(crate) async fn check_sealed_entries(&self, armed: &Armed) -> Result<Vec<Finding>> {
-        let (ctx, keys) = (self.ctx, self.read_keys().await?);
-        let (mut seal, mut found) = (ScratchSeal::new(Some(armed)), Vec::new());
-        for member in ctx.find_members(|it| !it.sealed).await? {
-            let test = async {
-                let file = save_member(ctx, &member, &keys).await?;
-                let barrier = match seal.open(ctx, &file).await {
-                    SealTrial::Opens(Some(barrier)) => barrier,
-                    SealTrial::Opens(None) => bail!("{NEEDS_ROOT}"),
-                    SealTrial::Untried(why) => bail!("{why}"),
-                    SealTrial::Fails(why) => {
-                        let hint =
-                            "restart no member until the configuration has that seal and key again";
-                        return Ok(Finding::fail("keys-seal", why, hint));
-                    }
-                };
-                let keys = keys.clone();
-                let flaw = blocking(move || file.find_flaw_with(&keys, Some(barrier))).await?;
-                Ok::<_, Error>(self.judge_entries(&member, flaw))
+/// Tests the seal and each entry of the members of a cluster with auto-unseal.
+pub(crate) async fn check_sealed_entries(
+    health: &HealthCheck<'_>,
+    armed: &Armed,
+) -> Result<Vec<Finding>> {
+    let (ctx, keys) = (health.ctx, health.read_keys().await?);
+    let (mut seal, mut found) = (ScratchSeal::new(Some(armed)), Vec::new());
+    for member in ctx.find_members(|it| !it.sealed).await? {
+        let test = async {
+            let file = save_member(ctx, &member, &keys).await?;
+            let barrier = match seal.open(ctx, &file).await {
+                SealTrial::Opens(Some(barrier)) => barrier,
+                SealTrial::Opens(None) => bail!("{NEEDS_ROOT}"),
+                SealTrial::Untried(why) => bail!("{why}"),
+                SealTrial::Fails(why) => {
+                    let hint =
+                        "restart no member until the configuration has that seal and key again";
+                    return Ok(Finding::fail("keys-seal", why, hint));
+                }
             };
-            let tested = test.await;
-            remove_file(&ctx.file(CLUSTER_SNAPSHOT))?;
-            let finding = tested.unwrap_or_else(|why| Self::describe_untested_entries(&why));
-            if !found.contains(&finding) {
-                ctx.observer.observe(&Event::Check(finding.clone()));
-                found.push(finding);
-            }
+            let keys = keys.clone();
+            let flaw = blocking(move || file.find_flaw_with(&keys, Some(barrier))).await?;
+            Ok::<_, Error>(health.judge_entries(&member, flaw))
+        };
+        let tested = test.await;
+        remove_file(&ctx.file(CLUSTER_SNAPSHOT))?;
+        let finding = tested.unwrap_or_else(|why| HealthCheck::describe_untested_entries(&why));
+        if !found.contains(&finding) {
+            ctx.observer.observe(&Event::Check(finding.clone()));
+            found.push(finding);
         }
-        Ok(found)
     }
+    Ok(found)
 }

@@ -6,16 +6,10 @@ use super::opening::has_retired_key;
 use super::run_files::{SealedCopyFiles, convert_options, open_and_remove};
 use super::trial::raft_tls_of;
 use crate::action::prelude::*;
-use crate::files::hash_file;
-use crate::model::SilentMeter;
 use crate::storage::barrier::SHAMIR_KEY;
 use crate::storage::convert::edit_snapshot;
-use crate::storage::input::FoundSnapshot;
 use crate::storage::snapshot::RAFT_TLS;
-use crate::storage::{
-    self, AUDIT_TABLES, Conversion, ConvertOptions, EntryFilter, PLUGIN_CATALOG, SnapshotReader,
-    SourceState,
-};
+use crate::storage::{self, Conversion, ConvertOptions, SnapshotReader, SourceState};
 
 /// Rewrites the operator's snapshot with the `core/raft/tls` of the trial restore.
 pub async fn prepare_snapshot(ctx: &Context) -> Result<SealedCopy> {
@@ -72,62 +66,4 @@ pub async fn convert_snapshot(
         Ok(made)
     })
     .await
-}
-
-impl SealedCopy {
-    /// Describes the converted data of a source whose manifest has this digest.
-    pub fn of(made: &Conversion, manifest_digest: String) -> Self {
-        Self {
-            manifest_digest: Some(manifest_digest),
-            sha256: made.archive.sha256.clone(),
-            entries: made.data.entries,
-            grafted: made.grafted,
-        }
-    }
-}
-
-impl Source {
-    /// Leaves out what the new cluster cannot use: audit devices that the release does not declare, and
-    /// the plugins of HashiCorp Vault.
-    pub fn entry_filter(&self) -> EntryFilter {
-        let audit = AUDIT_TABLES.into_iter().filter(|_| self.without_audit);
-        let plugins = self.of_vault.then_some(PLUGIN_CATALOG);
-        EntryFilter::Without(audit.chain(plugins).collect())
-    }
-}
-
-impl Snapshot {
-    /// Replaces the path with the one that this process was given.
-    ///
-    /// On another machine the file may be elsewhere.
-    #[must_use]
-    pub(crate) fn with_given_path(mut self, ctx: &Context) -> Self {
-        if let Some(from) = &ctx.snapshot {
-            self.path.clone_from(&from.path);
-        }
-        self
-    }
-
-    /// Opens the file, and refuses one that changed since the preflight checks.
-    pub(crate) fn open_unchanged(&self) -> Result<SnapshotReader<File>> {
-        Ok(self.unpack_unchanged()?.read()?)
-    }
-
-    /// Removes its packings, with the same refusal.
-    pub(crate) fn unpack_unchanged(&self) -> Result<FoundSnapshot> {
-        let cause = match FoundSnapshot::open(&self.path, &SilentMeter) {
-            Ok(found) if hash_file(&found.path)? == self.sha256 => return Ok(found),
-            Err(storage::Error::File(error)) => bail!(
-                "{error}. If the snapshot has another path on this machine, name it: `baoctl \
-                 resume --from-snapshot FILE`"
-            ),
-            Ok(_) => String::new(),
-            Err(error) => format!(" ({error})"),
-        };
-        bail!(
-            "{} is not the file that was checked{cause}: put that one back and resume, or start a new run \
-             with this one",
-            self.path.display()
-        )
-    }
 }

@@ -17,7 +17,7 @@ use crate::operation::RunKind;
 use crate::platform::Schedule;
 use crate::session::{
     Exit, OpenTarget, OrExit, Result, RunOptions, RunSession, TargetFlags, blocks_new_run,
-    keep_target_inputs,
+    keep_target_inputs, load_runbook_of,
 };
 use crate::ui::Output;
 
@@ -134,7 +134,7 @@ pub(super) async fn run(
         ..RunArguments::default()
     }
     .write(&mut session.target.inputs);
-    session.runbook = RunKind::Schedule.load(None)?;
+    session.runbook = load_runbook_of(RunKind::Schedule, None)?;
     let ctx = &session.create_context(output.observer());
     let mut changes = plan_schedule(ctx).await.map_err(describe_error)?;
     let git = plan_commit(ctx).await.or_exit(Exit::Usage, &[GUIDE])?;

@@ -11,9 +11,10 @@ use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use super::cipher;
+use crate::VERSION;
 use crate::attach::can_ask;
 use crate::context::Keys;
-use crate::model::{CALLER, RemoteCaller, VERSION, quote};
+use crate::model::{CALLER, RemoteCaller, quote};
 use crate::session::{CommandError, Exit, OrExit, Result};
 
 /// The output of a script on a machine.

@@ -257,7 +257,7 @@ fn rollback_of_serving_cluster_has_its_own_outage() {
         mark(Mark::OutageStarted),
         mark(Mark::OutageEnded),
         Record::Finished,
-        Record::resumed(None, None, false),
+        Record::resumed("0.2.0", None, None, false),
         Record::RollingBack {
             lost_writes: Some(loss.clone()),
             why: "first".to_owned(),
@@ -291,8 +291,8 @@ fn outage_has_its_length_although_clocks_differ() {
     let records = [
         (1000, started()),
         (1010, mark(Mark::OutageStarted)),
-        (1020, Record::resumed(None, None, false)),
-        (720, Record::resumed(None, None, false)),
+        (1020, Record::resumed("0.2.0", None, None, false)),
+        (720, Record::resumed("0.2.0", None, None, false)),
         (725, mark(Mark::OutageFoundEnded)),
     ];
     for (seq, (second, record)) in (1..).zip(records) {
@@ -312,7 +312,7 @@ fn idle_resume_keeps_end_of_run() {
     records.extend([resumed(None), Record::Finished]);
     assert_eq!(fold(&records).unwrap().ended_at(), end);
     let cleaned = [
-        Record::resumed(None, None, true),
+        Record::resumed("0.2.0", None, None, true),
         intent(CLEANUP, "remove"),
         done(CLEANUP, "remove", 1),
         Record::Finished,
@@ -329,7 +329,7 @@ fn idle_resume_keeps_end_of_run() {
     let longer = [&records[..], &longer].concat();
     assert!(fold(&longer).unwrap().ended_at() > end);
     records.extend([
-        Record::resumed(None, None, false),
+        Record::resumed("0.2.0", None, None, false),
         Record::RollingBack {
             lost_writes: None,
             why: String::new(),
@@ -343,7 +343,7 @@ fn idle_resume_keeps_end_of_run() {
 fn cleanup_follows_finish_and_rollback() {
     let cleanup = || {
         vec![
-            Record::resumed(None, None, true),
+            Record::resumed("0.2.0", None, None, true),
             intent(CLEANUP, "remove-aside"),
             done(CLEANUP, "remove-aside", 1),
         ]
@@ -369,7 +369,7 @@ fn cleanup_follows_finish_and_rollback() {
         assert_eq!(state.is_rolling_back(), end.len() == 2);
         // A cleanup makes a rollback impossible.
         let rollback = [
-            Record::resumed(None, None, false),
+            Record::resumed("0.2.0", None, None, false),
             Record::RollingBack {
                 lost_writes: None,
                 why: String::new(),
@@ -675,7 +675,10 @@ fn each_flag_is_set_by_its_record_alone() {
     assert_eq!(flags(&[restored(), moved(), rewound("a", &["a"])]), "");
     assert_eq!(flags(&[intent("a", RETURN_TO_SOURCE)]), "landing");
     assert_eq!(flags(&[Record::Finished, resumed(None)]), "ended");
-    assert_eq!(flags(&[Record::resumed(None, None, true)]), "cleanup");
+    assert_eq!(
+        flags(&[Record::resumed("0.2.0", None, None, true)]),
+        "cleanup"
+    );
     assert_eq!(flags(&[back(), undoing]), "undo");
     assert_eq!(
         flags(&[mark(Mark::OutageStarted), back(), mark(Mark::OutageEnded)]),

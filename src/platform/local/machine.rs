@@ -13,7 +13,7 @@ use super::topology::Member;
 use crate::bao::{HttpNode, Node};
 use crate::model::Meter;
 use crate::platform::external::StorageTask;
-use crate::platform::{Error, Instance, Result, SourceDirectory};
+use crate::platform::{Error, Instance, Result, Servers, SourceDirectory, Volumes};
 
 /// Time for a started server until its API answers.
 const START_TIMEOUT: Duration = Duration::from_mins(5);
@@ -22,9 +22,10 @@ const ERROR_LINES: usize = 15;
 
 /// A platform whose servers run on this machine, with their files within reach.
 ///
-/// `Servers`, `Volumes` and `Secrets` follow from it.
+/// `Servers`, `Volumes`, `Stores` and `Secrets` follow from it. Rust allows no blanket
+/// implementation of the traits of another crate, so `duplicate_item` writes one per platform.
 #[async_trait]
-pub(in crate::platform) trait Machine: Send + Sync + Sized {
+pub(in crate::platform) trait Machine: Servers + Volumes + Sized {
     /// Returns the members' names. The first is the source.
     fn names(&self) -> Vec<String>;
     /// Returns the absolute directory with the platform's own files.

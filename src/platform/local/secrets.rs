@@ -4,16 +4,20 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use async_trait::async_trait;
+use duplicate::duplicate_item;
 use secrecy::ExposeSecret;
 use zeroize::Zeroizing;
 
 use super::machine::Machine;
+use super::platform::LocalPlatform;
 use crate::files::{self, file_error};
 use crate::journal::Armed;
+use crate::platform::host::HostPlatform;
 use crate::platform::{Result, SecretData, SecretName, Secrets, bail, refused};
 
+#[duplicate_item(AnyMachine; [LocalPlatform]; [HostPlatform])]
 #[async_trait]
-impl<T: Machine> Secrets for T {
+impl Secrets for AnyMachine {
     async fn secret(&self, name: SecretName) -> Result<Option<SecretData>> {
         let words = name.words().iter();
         let mut files = words.map(|it| self.directory().join(file(it)));

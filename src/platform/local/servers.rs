@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use duplicate::duplicate_item;
 
 use super::config::{self, RaftMember};
 use super::layout::{NodeFiles, SCRATCH};
@@ -17,12 +18,14 @@ use crate::files;
 use crate::journal::Armed;
 use crate::model::SilentMeter;
 use crate::platform::config::change_seals;
+use crate::platform::host::HostPlatform;
 use crate::platform::scratch::write_scratch_store;
 use crate::platform::{Instance, Result, ScratchOptions, ScratchServer, Servers, StartedScratch};
 use crate::storage::barrier::offline::{EntryEdits, StoredCopy};
 
+#[duplicate_item(AnyMachine; [LocalPlatform]; [HostPlatform])]
 #[async_trait]
-impl<T: Machine> Servers for T {
+impl Servers for AnyMachine {
     fn members(&self) -> Vec<String> {
         self.names()
     }

@@ -4,15 +4,18 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use async_trait::async_trait;
+use duplicate::duplicate_item;
 
 use super::data_dir;
 use super::machine::Machine;
 use super::pebbledb::convert_store;
+use super::platform::LocalPlatform;
 use super::relay::blocking;
 use super::volume::{RAFT, is_foreign, names};
 use crate::files;
 use crate::journal::Armed;
 use crate::model::{Meter, StorageKind};
+use crate::platform::host::HostPlatform;
 use crate::platform::stores::USUAL_NAMES;
 use crate::platform::{FoundStore, PEBBLEDB_LOCK, Result, SourceDirectory, Stores};
 use crate::storage::data_dir::is_foreign_lock;
@@ -39,8 +42,9 @@ fn find_stores(directory: &Path) -> Vec<FoundStore> {
         .collect()
 }
 
+#[duplicate_item(AnyMachine; [LocalPlatform]; [HostPlatform])]
 #[async_trait]
-impl<T: Machine> Stores for T {
+impl Stores for AnyMachine {
     async fn locate_storage(&self, member: &str) -> Result<PathBuf> {
         let node = self.files(member)?;
         let is_store = self.is_configured_for_pebbledb()?;

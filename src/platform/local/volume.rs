@@ -6,16 +6,19 @@ use std::path::Path;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use duplicate::duplicate_item;
 
 use super::data_dir::{self, is_missing};
 use super::machine::Machine;
 use super::migrate::migrate;
+use super::platform::LocalPlatform;
 use super::relay::blocking;
 use super::staged_data;
 use crate::files::{self, file_error};
 use crate::journal::Armed;
 use crate::model::{Meter, SilentMeter};
 use crate::platform::external::{ROWS, RowCount, StorageTask};
+use crate::platform::host::HostPlatform;
 use crate::platform::pebbledb::{LOCK, PEBBLEDB_LOCK, is_pebbledb_file};
 use crate::platform::{Result, StagedData, Volume, Volumes, bail};
 use crate::storage::{self, Digest, DigestList, SavedStore, SourceState, StoreVoter};
@@ -33,8 +36,9 @@ pub(super) const STORE: &str = "pebbledb";
 /// Entries that are no data: the lock of a server that just started, and the migration lock.
 const NOT_DATA: [&str; 2] = ["_lock", "_migration"];
 
+#[duplicate_item(AnyMachine; [LocalPlatform]; [HostPlatform])]
 #[async_trait]
-impl<T: Machine> Volumes for T {
+impl Volumes for AnyMachine {
     async fn volume(&self, member: &str) -> Result<Volume> {
         let node = self.files(member)?;
         let mut volume = inspect(&node.data(), &node.store())?;

@@ -13,7 +13,7 @@ struct Runs(tempfile::TempDir);
 fn rolling_back() -> Vec<Record> {
     let (lost_writes, why) = (None, String::new());
     vec![
-        Record::resumed(None, None, false),
+        Record::resumed("0.2.0", None, None, false),
         Record::RollingBack { lost_writes, why },
     ]
 }
@@ -169,7 +169,7 @@ fn run_without_a_rollback_ends_those_before_it() {
     }
     let (runs, ids) = Runs::of(&["migrate-raft", "scale", "upgrade"]);
     let journal = runs.path(&format!("runs/{}/{JOURNAL}", ids[1]));
-    runs.append(ids[1], vec![Record::resumed(None, None, true)]);
+    runs.append(ids[1], vec![Record::resumed("0.2.0", None, None, true)]);
     assert_eq!(runs.list_rollbacks(), ["no", "no", "yes"]);
     assert_eq!(runs.choose(Purpose::CleanUp, None), Ok(ids[1]));
     assert_eq!(runs.choose(Purpose::RollBack, None), Ok(ids[2]));
@@ -243,7 +243,7 @@ fn machine_that_is_behind_or_new_gets_the_chain_from_the_copies() {
     first.finish("upgrade");
     first.append(
         ids[0],
-        vec![Record::resumed(None, None, true), Record::Finished],
+        vec![Record::resumed("0.2.0", None, None, true), Record::Finished],
     );
     let read = |it: &Runs| -> Vec<_> {
         it.read()

@@ -3,15 +3,15 @@
 use super::{CallKind, DRY_RUN, Decision, Flow, Next, Planner, Run, Verb, require_success};
 use crate::cli::hosts::flags::OF_FIRST;
 use crate::context::{Cure, Problem};
-use crate::operation::RunKind;
+use crate::operation::{RunKind, command_of};
 use crate::platform::standbys::{CONSISTENT_READS, DROPPED, ONE_FILE, STANDBY_READS};
 use crate::session::{CommandError, Exit};
 
 /// The flags that say what becomes of the writes of clients.
 const OF_WRITES: [&str; 3] = ["lose-writes", "export", "keep-writes"];
 pub(super) const FIRST: usize = 0;
-const MIGRATE: &str = RunKind::Migrate.command();
-const JOIN: &str = RunKind::Join.command();
+const MIGRATE: &str = command_of(RunKind::Migrate).name;
+const JOIN: &str = command_of(RunKind::Join).name;
 
 /// Lists the flags of a migration that are not for this machine.
 pub(super) const fn list_withheld(at: usize) -> &'static [&'static str] {

@@ -8,10 +8,10 @@ use crate::context::{
     Remedy, RunArguments, Situation, Survey, TOKEN_OUT, diagnose,
 };
 use crate::model::UNTIL_ACTION;
-use crate::operation::RunKind;
+use crate::operation::{RunKind, command_of};
 use crate::session::{CommandError, Exit};
 
-const REPAIR: &str = RunKind::Repair.command();
+const REPAIR: &str = command_of(RunKind::Repair).name;
 
 fn is_under_way(status: &Status) -> bool {
     status

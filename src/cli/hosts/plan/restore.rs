@@ -4,9 +4,9 @@ use super::migrate::FIRST;
 use super::{Flow, Next, Planner, Verb};
 use crate::cli::hosts::flags::OF_FIRST;
 use crate::cli::hosts::ssh::SENT_SNAPSHOT;
-use crate::operation::RunKind;
+use crate::operation::{RunKind, command_of};
 
-pub(super) const RESTORE: &str = RunKind::Restore.command();
+pub(super) const RESTORE: &str = command_of(RunKind::Restore).name;
 
 impl Planner<'_> {
     /// Starts a restore, or does what is missing of it.
@@ -98,7 +98,7 @@ impl Planner<'_> {
         }
         let start = match status.survey {
             Some(_) => [
-                vec![RunKind::Repair.command().to_owned()],
+                vec![command_of(RunKind::Repair).name.to_owned()],
                 self.list_address(FIRST)?,
             ]
             .concat(),

@@ -293,14 +293,6 @@ fn contention() -> JournalCopyError {
     }
 }
 
-impl From<Error> for JournalCopyError {
-    fn from(error: Error) -> Self {
-        Self::Unavailable {
-            why: error.to_string(),
-        }
-    }
-}
-
 impl From<ReleaseLockError> for JournalCopyError {
     fn from(error: ReleaseLockError) -> Self {
         match error {
