@@ -197,7 +197,7 @@ impl VolumeAccess {
             return Ok(());
         };
         self.check_owner(&found, &name, &self.pvc(member))?;
-        self.delete(&name).await
+        self.delete(&found).await
     }
 
     /// Runs `pod` as the member's helper pod; returns its node.
@@ -334,7 +334,7 @@ impl VolumeAccess {
                 if helper_pod::is_usable(&found, node) {
                     break;
                 }
-                self.delete(&name).await?;
+                self.delete(&found).await?;
             }
             let mut pod = self.build_helper(member, node).await?;
             helper_pod::set_selinux_level(&mut pod, level.as_deref());
@@ -350,7 +350,7 @@ impl VolumeAccess {
         let container = container.map_err(|why| self.helper_error(&name, &why))?;
         if !self.is_image_tested() && !self.has_programs(&name, &container).await? {
             // Otherwise a command with another image would use it again.
-            self.delete(&name).await?;
+            self.remove_helper(member).await?;
             bail!("{}: {IMAGE_HINT}", describe_lack(&name));
         }
         Ok(self.directory(&name, &container))
@@ -435,9 +435,11 @@ impl VolumeAccess {
         ))
     }
 
-    async fn delete(&self, name: &str) -> Result<()> {
-        let pods = self.cluster.api::<Pod>();
-        let params = DeleteParams::default().grace_period(1);
+    async fn delete(&self, pod: &Pod) -> Result<()> {
+        let (pods, name) = (self.cluster.api::<Pod>(), &pod.name_any());
+        // No script has run in a pod that no kubelet has taken, and a dead node never confirms its end.
+        let is_taken = pod.status.iter().any(|it| it.start_time.is_some());
+        let params = DeleteParams::default().grace_period(is_taken.into());
         let doing = format!("deleting helper pod {name}");
         ignore_missing(call(&doing, pods.delete(name, &params)).await)?;
         if self.cluster.await_gone::<Pod>(name, DELETE_TIMEOUT).await? {
