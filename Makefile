@@ -65,7 +65,7 @@ endif
 STATIC := $(if $(filter Linux,$(shell uname -s)),-C target-feature=+crt-static)
 dist picture: PROFILE ?= release
 dist:
-	cargo rustc --profile $(PROFILE) --locked --bin baoctl -- $(STATIC)
+	cargo rustc --profile $(PROFILE) --locked --package baoctl --bin baoctl -- $(STATIC)
 	packaging/package $(or $(CARGO_TARGET_DIR),target)/$(PROFILE:dev=debug)/baoctl dist
 
 ## Debian's module for nsswitch.conf, beside which the static program is tested. This machine does not install it.
@@ -104,7 +104,7 @@ endif
 
 ## Format, clippy, unit tests, and the crash tests at each eighth point: for each change.
 check: $(BAO) kustomize helm sops encryption
-	cargo fmt --check
+	cargo fmt --all --check
 	cargo clippy --locked --all-targets -- -D warnings
 	$(TEST_PATH) $(call CRASH_POINTS,8) cargo test --locked --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)
 
@@ -195,7 +195,7 @@ $(NEXTEST):
 lint: deny $(SCRIPT_LINTERS)/actionlint
 	.ci/lint-scripts $(SCRIPT_LINTERS)
 	$(SCRIPT_LINTERS)/actionlint -shellcheck $(SCRIPT_LINTERS)/shellcheck
-	cargo fmt --check
+	cargo fmt --all --check
 	cargo clippy --locked --all-targets -- -D warnings
 	cargo clippy --locked --test e2e --test host --test kubernetes_lock -- -D warnings
 

@@ -16,11 +16,11 @@ use std::io::BufReader;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use baoctl::model::SilentMeter;
-use baoctl::storage::changes::{Changes, MountPaths};
-use baoctl::storage::data_dir::{self, encode};
-use baoctl::storage::raft_store::list_store;
-use baoctl::storage::{DataSource, DigestReader, ReadOptions, SourceState, diff_entries};
+use baoctl_core::model::SilentMeter;
+use baoctl_storage::changes::{Changes, MountPaths};
+use baoctl_storage::data_dir::{self, encode};
+use baoctl_storage::raft_store::list_store;
+use baoctl_storage::{DataSource, DigestReader, ReadOptions, SourceState, diff_entries};
 use common::usage::{Used, best, measure_if_asked, run};
 use common::{Table, Target, grouped};
 

@@ -12,8 +12,8 @@ use std::io::{Read, Write};
 use std::path::Path;
 use std::time::Instant;
 
-use baoctl::journal::{ActionId, Journal, Record};
-use baoctl::model::ActionStatus;
+use baoctl_core::journal::{ActionId, Journal, Record};
+use baoctl_core::model::ActionStatus;
 use common::{Table, Target, median};
 use journal_common::{header, result};
 

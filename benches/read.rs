@@ -13,10 +13,10 @@ use std::process::{Child, Command, Stdio};
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
-use baoctl::bao::Keys;
-use baoctl::platform::SecretName;
-use baoctl::platform::local::LocalPlatform;
-use baoctl::platform::prelude::*;
+use baoctl_bao::Keys;
+use baoctl_machine::local::LocalPlatform;
+use baoctl_platform::SecretName;
+use baoctl_platform::prelude::*;
 use common::usage::{Used, best, measure_if_asked, run};
 use common::{Table, Target};
 use secrecy::ExposeSecret;

@@ -7,10 +7,10 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use baoctl::attach::{FlagAnswers, Host, connect};
-use baoctl::event::{
+use baoctl_core::event::{
     Answer, ApprovedBy, Confirmation, Event, Level, Observer, Question, TimedEvent,
 };
-use baoctl::model::{Impact, Unit};
+use baoctl_core::model::{Impact, Unit};
 
 /// A terminal of another process.
 struct Terminal(Lines<BufReader<UnixStream>>, UnixStream);

@@ -16,10 +16,10 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use baoctl::gitops::{
+use baoctl_gitops::{
     Branch, Release, check_branch, commit, compare_maker, current_branch, prepare, remove_branch,
 };
-use baoctl::platform::ReleaseMaker;
+use baoctl_platform::ReleaseMaker;
 use serde_json::json;
 use tempfile::TempDir;
 

@@ -9,8 +9,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baoctl::journal::{JournalCopy, JournalCopyError};
-use baoctl::platform::kubernetes::{
+use baoctl_core::journal::{JournalCopy, JournalCopyError};
+use baoctl_kubernetes::{
     Cluster, ClusterJournalCopy, Earlier, LockOwner, ReleaseLock, ReleaseLockError, holder,
     read_copy,
 };

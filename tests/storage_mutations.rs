@@ -8,10 +8,10 @@
 use std::fmt::Write as _;
 use std::io::Write as _;
 
-use baoctl::model::SilentMeter;
-use baoctl::storage::data_dir::encode;
-use baoctl::storage::snapshot::Meta;
-use baoctl::storage::{
+use baoctl_core::model::SilentMeter;
+use baoctl_storage::data_dir::encode;
+use baoctl_storage::snapshot::Meta;
+use baoctl_storage::{
     DataSource, ReadOptions, SnapshotReader, SourceState, create_manifest, data_dir,
 };
 use flate2::{Compression, write::GzEncoder};
@@ -236,7 +236,7 @@ fn damaged_archive_is_refused_or_differs_from_its_manifest() {
         .into_iter()
         .map(|(key, value)| {
             (
-                baoctl::storage::key::key_to_path(&key).unwrap(),
+                baoctl_storage::key::key_to_path(&key).unwrap(),
                 encode(&value),
             )
         })

@@ -21,7 +21,7 @@ pub fn baoctl() -> PathBuf {
 
 /// Returns the `bao` program; exits with a hint if there is none.
 pub fn bao() -> PathBuf {
-    baoctl::platform::local::find_bao(None, baoctl::model::StorageKind::File).unwrap_or_else(
+    baoctl_machine::local::find_bao(None, baoctl_core::model::StorageKind::File).unwrap_or_else(
         |error| {
             eprintln!("no `bao` to compare with: {error}");
             std::process::exit(2)

@@ -5,9 +5,9 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::event::{Event, TimedEvent};
-use crate::model::Unit;
 use crate::ui::lock;
+use baoctl_core::event::{Event, TimedEvent};
+use baoctl_core::model::Unit;
 
 /// Least time between two progress events of one action and unit.
 ///

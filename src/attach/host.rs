@@ -13,12 +13,12 @@ use tokio::sync::{oneshot, watch};
 use super::feed::Feed;
 use super::request::Request;
 use super::{Viewer, process};
-use crate::engine::Interrupt;
-use crate::event::{
+use crate::ui::lock;
+use baoctl_core::event::{
     Answer, ApprovedBy, Confirmation, Event, Level, Observer, Operator, Question, TimedEvent,
 };
-use crate::files::{self, open_private};
-use crate::ui::lock;
+use baoctl_core::files::{self, open_private};
+use baoctl_engine::Interrupt;
 
 /// Time that a question waits for a terminal to attach again.
 const TERMINAL_LIMIT: Duration = Duration::from_mins(5);

@@ -13,9 +13,9 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use super::can_ask;
 use super::request::Request;
-use crate::event::{Answer, Event, Level, Observer, Question, TimedEvent};
-use crate::model::Invocation;
 use crate::ui::{Clock, Output, Prompt, lock};
+use baoctl_core::event::{Answer, Event, Level, Observer, Question, TimedEvent};
+use baoctl_core::model::Invocation;
 
 /// Silence after which a question is asked: older ones of the same run may be answered already.
 const SILENCE: Duration = Duration::from_millis(100);

@@ -10,17 +10,18 @@ use super::interview::{KeysNeed, ask_keys};
 use super::keys::KeysArgs;
 use super::reads::WantedCluster;
 use crate::attach::{self, Host, Viewer};
-use crate::context::{JOIN_CLUSTER, RepositorySource, RunArguments, SnapshotSource, Source};
-use crate::engine::{StepRange, fact};
-use crate::gitops;
-use crate::operation::{RunKind, choose_route, command_of, kind_of};
-use crate::runbook::Loaded;
 use crate::session::{
     CLUSTER_ID, Chain, CommandError, Exit, OpenTarget, OrExit, Result, RunOptions, check_range,
     load_runbook,
 };
-use crate::storage::input::Preference;
 use crate::ui::{self, Clock, Output};
+use baoctl_actions::operation::{RunKind, choose_route, command_of, kind_of};
+use baoctl_actions::runbook::Loaded;
+use baoctl_checks::context::{
+    JOIN_CLUSTER, RepositorySource, RunArguments, SnapshotSource, Source,
+};
+use baoctl_engine::{StepRange, fact};
+use baoctl_storage::input::Preference;
 
 /// Prints a document that may be saved in a file: a cut-off one is an error.
 pub(super) fn print_document(text: &str) -> Result<Exit> {
@@ -159,7 +160,7 @@ pub struct RunbookArgs {
     #[arg(long)]
     lose_audit: bool,
     /// Continue although this check fails. Its message says what you must then do yourself
-    #[arg(long, value_name = "CHECK", value_delimiter = ',', value_parser = crate::check::RISKS, hide_possible_values = true)]
+    #[arg(long, value_name = "CHECK", value_delimiter = ',', value_parser = baoctl_checks::check::RISKS, hide_possible_values = true)]
     accept: Vec<String>,
 }
 
@@ -240,7 +241,7 @@ impl RepositoryArgs {
     pub(super) fn source(self) -> Result<Option<RepositorySource>> {
         let path = absolute("--repo", self.repo.as_deref())?;
         Ok(path.map(|path| RepositorySource {
-            branch: gitops::current_branch(&path),
+            branch: baoctl_gitops::current_branch(&path),
             path,
             cluster: self.cluster_dir,
         }))

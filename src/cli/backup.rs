@@ -11,20 +11,22 @@ pub(super) use self::schedule::resume_schedule;
 use super::args::{OutputArgs, RepositoryArgs};
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
-use crate::action::verify_backup;
-use crate::check::{HealthCheck, SnapshotFile};
-use crate::context::{self, Context, DataOrigin, Keys, KnownBackup, RunArguments, blocking};
-use crate::event::{Event, Level};
-use crate::files::{self, SNAPSHOT_TIME, file_error};
-use crate::journal::Armed;
-use crate::model::{CheckStatus, Mode, SilentMeter, StorageKind, quote};
-use crate::operation::RunKind;
-use crate::platform::{Schedule, retention};
 use crate::session::{
     CommandError, Exit, OpenTarget, Result, RunOptions, RunSession, blocks_new_run,
     check_no_outage, load_runbook_of, lock_run_dir,
 };
 use crate::ui;
+use baoctl_actions::action::verify_backup;
+use baoctl_actions::operation::RunKind;
+use baoctl_checks::check::{HealthCheck, SnapshotFile};
+use baoctl_checks::context::{
+    self, Context, DataOrigin, Keys, KnownBackup, RunArguments, blocking,
+};
+use baoctl_core::event::{Event, Level};
+use baoctl_core::files::{self, SNAPSHOT_TIME, file_error};
+use baoctl_core::journal::Armed;
+use baoctl_core::model::{CheckStatus, Mode, SilentMeter, StorageKind, quote};
+use baoctl_platform::{Schedule, retention};
 
 const STAGING: &str = ".baoctl-backup.part";
 const DRY_RUN: &str = "dry run: nothing was changed";
@@ -248,7 +250,7 @@ impl BackupSource<'_> {
         let (node, part) = (ctx.node(member)?, staging.path().join("part"));
         let saved = node.save_snapshot(&self.keys.token, &part, &SilentMeter);
         let saved = saved.await;
-        if let Err(crate::bao::Error::Redirected { .. }) = saved {
+        if let Err(baoctl_bao::Error::Redirected { .. }) = saved {
             let leader = node.leader().await.map_err(describe_error)?.leader_address;
             let why =
                 format!("{member} is a standby that leaves snapshots to the leader, {leader}");

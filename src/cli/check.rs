@@ -6,19 +6,19 @@ use super::args::{OutputArgs, RepositoryArgs, RunbookArgs, SnapshotArgs, add_clu
 use super::keys::KeysArgs;
 use super::reads::{choose_reads, keep_reads};
 use super::target::TargetArgs;
-use crate::action::check_sealed_entries;
-use crate::check::{AddressTest, HealthCheck};
-use crate::context::{Context, DataOrigin, Keys, RunArguments};
-use crate::engine::StepRange;
-use crate::event::{Event, Fanout, Level};
-use crate::journal::Armed;
-use crate::model::{CheckStatus, Finding, Mode};
-use crate::operation::RunKind;
 use crate::session::{
     Chain, ChainRun, CommandError, Exit, OpenTarget, Result, RunOptions, RunSession,
     blocks_new_run, check_no_outage, load_runbook_of, lock_run_dir,
 };
-use crate::{check, context};
+use baoctl_actions::action::check_sealed_entries;
+use baoctl_actions::operation::RunKind;
+use baoctl_checks::check::{AddressTest, HealthCheck};
+use baoctl_checks::context::{Context, DataOrigin, RunArguments};
+use baoctl_checks::{check, context};
+use baoctl_core::event::{Event, Fanout, Level};
+use baoctl_core::journal::Armed;
+use baoctl_core::model::{CheckStatus, Finding, Mode};
+use baoctl_engine::StepRange;
 
 /// Run the preflight checks, or check the health of a cluster on Raft
 ///
@@ -117,7 +117,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     let output = args.output.open();
     let ctx = session.create_context(output.observer());
     ctx.observe_auto_seal().await;
-    if let Some(origin) = Keys::find_token_origin(&ctx).await {
+    if let Some(origin) = ctx.find_token_origin().await {
         ctx.note(Level::Info, format!("uses the token of {origin}"));
     }
     let plan = crate::plan::of_runbook(&session.runbook.runbook);

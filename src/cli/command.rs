@@ -15,9 +15,9 @@ use super::{
     resume, rollback, rotate_keys, runbook, scale, snapshot, status, upgrade, watch,
 };
 use crate::attach::{can_ask, is_run_process};
-use crate::model::{Reach, Syntax};
 use crate::session::{Exit, OrExit, Result, stop_on_signal};
 use crate::ui;
+use baoctl_core::model::{Reach, Syntax};
 
 const BEGIN: &str =
     "To begin, type `baoctl migrate-raft`. `--help` has examples and the exit codes.";
@@ -354,7 +354,7 @@ fn wait_for(command: impl Future<Output = Result<Exit>>) -> Result<Exit> {
 
 /// Runs a command on a runtime. Some commands need none.
 fn block_on(command: impl Future<Output = Result<Exit>>) -> Result<Exit> {
-    crate::bao::install_crypto();
+    baoctl_bao::install_crypto();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
@@ -362,7 +362,7 @@ fn block_on(command: impl Future<Output = Result<Exit>>) -> Result<Exit> {
     let exit = runtime.block_on(command);
     // A storage task that a signal cut off must not delay the end of the process.
     runtime.shutdown_background();
-    crate::files::remove_scratch();
+    baoctl_core::files::remove_scratch();
     exit
 }
 
@@ -389,7 +389,7 @@ mod tests {
 
     #[test]
     fn each_command_with_a_target_is_printed_as_the_parser_takes_it() {
-        let mut invocation = crate::model::Invocation::default();
+        let mut invocation = baoctl_core::model::Invocation::default();
         (invocation.keys, invocation.repository) =
             (" --ask-keys".into(), " --repo r --cluster-dir c".into());
         let check = |line: &str| check_command_line(&shlex::split(line).unwrap());

@@ -4,10 +4,10 @@ use serde_json::{Value, json};
 
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
-use crate::operation;
 use crate::rollback::RollbackVerdict;
 use crate::session::{Chain, ChainRun, Exit, Purpose, Result, RollbackObstacle, RunOptions};
 use crate::ui;
+use baoctl_actions::operation;
 
 /// List the runs of a server, and what each can still undo
 ///

@@ -22,10 +22,10 @@ use self::status::{Run, Status};
 pub(super) use self::transfer::Transfer;
 use super::keys::KeysArgs;
 use super::migrate_seal::read_seal;
-use crate::bao::CliToken;
-use crate::context::Keys;
 use crate::session::{CommandError, Exit, OrExit, Result};
 use crate::ui;
+use baoctl_bao::CliToken;
+use baoctl_checks::context::Keys;
 
 /// The flag that names the machines.
 pub(super) const HOST: &str = "host";

@@ -4,23 +4,23 @@ use std::path::{Path, PathBuf};
 
 use super::args::check_readable;
 use super::keys::is_stream;
-use crate::context::last_copy::name_run_snapshots;
-use crate::context::{CONVERTED_DIRECTORY, KEPT_INPUT};
-use crate::files::hash_file;
 use crate::session::{CommandError, Exit, Result};
-use crate::storage::input::{FoundSnapshot, Input, Preference};
-use crate::storage::{self, ConvertOptions, DataCopy, ReadOptions, SourceState};
 use crate::ui::{self, Progress};
+use baoctl_checks::context::last_copy::name_run_snapshots;
+use baoctl_checks::context::{CONVERTED_DIRECTORY, KEPT_INPUT};
+use baoctl_core::files::hash_file;
+use baoctl_storage::input::{FoundSnapshot, Input, Preference};
+use baoctl_storage::{ConvertOptions, DataCopy, ReadOptions, SourceState};
 
 /// Opens an input, and says which part of it is read.
-pub(super) fn open_input(path: &Path, preference: Preference) -> storage::Result<Input> {
+pub(super) fn open_input(path: &Path, preference: Preference) -> baoctl_storage::Result<Input> {
     Input::open(path, preference).inspect(print_notes)
 }
 
 /// Opens the data that a server would serve: of a migrated volume, the Raft store.
 ///
 /// Only `old_files` opens a data directory that a migration has left, or that has a store beside it.
-pub(super) fn open_current(path: &Path, old_files: bool) -> Result<storage::Result<Input>> {
+pub(super) fn open_current(path: &Path, old_files: bool) -> Result<baoctl_storage::Result<Input>> {
     if old_files {
         return Ok(Input::open(path, Preference::DataDirectory));
     }
@@ -65,7 +65,10 @@ pub(super) fn refuse_input(exit: Exit, why: impl std::fmt::Display) -> CommandEr
 }
 
 /// Keeps a snapshot until the cleanup. Its digest names it, so it replaces none of an unfinished run.
-pub(super) fn keep_snapshot(found: &FoundSnapshot, run_dir: &Path) -> storage::Result<PathBuf> {
+pub(super) fn keep_snapshot(
+    found: &FoundSnapshot,
+    run_dir: &Path,
+) -> baoctl_storage::Result<PathBuf> {
     let kept = run_dir.join(format!("{KEPT_INPUT}{:.12}.snap", hash_file(&found.path)?));
     found.save(&kept).map(|()| kept)
 }
@@ -100,10 +103,11 @@ pub(super) fn prepare_restore(
     })
 }
 
-fn convert(copy: &DataCopy, out: &Path, scratch: &Path) -> storage::Result<()> {
+fn convert(copy: &DataCopy, out: &Path, scratch: &Path) -> baoctl_storage::Result<()> {
     let options = ConvertOptions::new(ReadOptions::new(SourceState::Sealed), scratch);
     let title = "convert the data directory";
-    let converted = storage::convert_data(copy.source(), out, &options, &Progress::new(title))?;
+    let converted =
+        baoctl_storage::convert_data(copy.source(), out, &options, &Progress::new(title))?;
     if let Some(left_out) = converted.data.describe_left_out() {
         ui::print_note(&format!("warning: {left_out}"));
     }

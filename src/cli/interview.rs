@@ -15,10 +15,10 @@ pub(super) use self::keys::{KeysNeed, ask_keys};
 pub(super) use self::route::ask_route;
 pub(super) use self::target::{ask_target, find_flag, lacks_target};
 use crate::attach::is_run_process;
-use crate::event::Answer;
-use crate::model::quote;
 use crate::session::{CommandError, Exit, Result};
 use crate::ui::{self, Prompt, lock};
+use baoctl_core::event::Answer;
+use baoctl_core::model::quote;
 
 /// The command line of this process with the answers so far, without the program.
 static COMPLETED: Mutex<Option<Vec<OsString>>> = Mutex::new(None);

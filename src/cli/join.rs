@@ -4,9 +4,9 @@ use std::path::Path;
 
 use super::args::check_readable;
 use super::run::StartArgs;
-use crate::context::ClusterAddress;
-use crate::operation::RunKind;
 use crate::session::{Exit, Result, RunOptions};
+use baoctl_actions::operation::RunKind;
+use baoctl_checks::context::ClusterAddress;
 
 /// Make the server of this machine a member of a cluster on other machines
 ///
@@ -36,7 +36,7 @@ pub(super) fn read_address(api: String, certificate: Option<String>) -> Result<C
             return Ok(given);
         }
         let file = check_readable("--certificate", Path::new(&given))?;
-        Ok(crate::files::read_saved_text(&file)?)
+        Ok(baoctl_core::files::read_saved_text(&file)?)
     };
     let pem = certificate.map(read).transpose()?;
     Ok(ClusterAddress::new(api, pem.as_deref()))

@@ -9,11 +9,11 @@ use clap::Args;
 use secrecy::{ExposeSecret, SecretString};
 
 use super::args::absolute;
-use crate::bao::{CliToken, SealStatus};
-use crate::context::Keys;
-use crate::platform::Platform;
 use crate::session::{CommandError, Exit, OpenTarget, Result, RunOptions, find_request};
 use crate::ui::{self, Prompt};
+use baoctl_bao::{CliToken, SealStatus};
+use baoctl_checks::context::Keys;
+use baoctl_platform::Platform;
 
 /// Sources of the unseal shares and a token. Without a flag they come from the release's Secret.
 #[derive(Debug, Clone, Default, Args)]
@@ -110,14 +110,14 @@ impl KeysArgs {
         let needs_share = status.is_some_and(|it| !it.recovery_seal);
         // It may block, and signals must still stop the command.
         let flags = self.clone();
-        crate::model::spawn_blocking(move || flags.read_text(needs_share)).await?
+        baoctl_core::model::spawn_blocking(move || flags.read_text(needs_share)).await?
     }
 
     /// Reads the shares of a seal that needs `threshold` of them. Asks for no token.
     pub(super) async fn read_shares(&self, threshold: u32) -> Result<Option<Keys>> {
         if !self.ask_keys {
             let flags = self.clone();
-            return crate::model::spawn_blocking(move || flags.read_text(true)).await?;
+            return baoctl_core::model::spawn_blocking(move || flags.read_text(true)).await?;
         }
         let (prompt, mut shares) = (Prompt::new(), Vec::new());
         for number in 1..=threshold {

@@ -9,16 +9,16 @@ use super::target::DEFAULT_VOTERS;
 use serde_json::json;
 use uuid::Uuid;
 
-use crate::check::{read_live, wanted_update};
-use crate::context::{RepositorySource, Source};
-use crate::engine::fact;
-use crate::gitops::{self, Branch, Change, GitPlan, LiveRelease, Release, Update};
-use crate::journal::{self, State};
-use crate::platform::standbys::ConsistentReads;
 use crate::session::{
     Exit, OrExit, Purpose, Result, RunCommand, RunOptions, find_request, recorded_voters,
 };
 use crate::ui;
+use baoctl_checks::check::{read_live, wanted_update};
+use baoctl_checks::context::{RepositorySource, Source};
+use baoctl_core::journal::{self, State};
+use baoctl_engine::fact;
+use baoctl_gitops::{Branch, Change, GitPlan, LiveRelease, Release, Update};
+use baoctl_platform::standbys::ConsistentReads;
 
 /// The time that a dry run waits for the cluster.
 const LIVE_LIMIT: Duration = Duration::from_secs(20);
@@ -137,7 +137,7 @@ async fn land_in_git(args: &Args) -> Result<Option<Exit>> {
         context: args.run.target.context.clone().unwrap_or_default(),
     };
     if !args.dry_run {
-        gitops::check_is_current(&args.repo).or_exit(Exit::Usage, &[])?;
+        baoctl_gitops::check_is_current(&args.repo).or_exit(Exit::Usage, &[])?;
     }
     let shown = ui::Progress::new("render the repository as Flux does, and compare");
     let mut plan = GitPlan {
@@ -167,7 +167,7 @@ async fn land_in_git(args: &Args) -> Result<Option<Exit>> {
         (plan.live, doubt) = find_live(args).await?;
     }
     // On a thread of its own, so that a signal stops the command.
-    let (change, plan) = crate::model::spawn_blocking(move || (plan.prepare(), plan)).await?;
+    let (change, plan) = baoctl_core::model::spawn_blocking(move || (plan.prepare(), plan)).await?;
     drop(shown);
     let with_doubt = |why| {
         doubt
@@ -238,9 +238,9 @@ async fn prepare_return(args: &Args, plan: GitPlan, run: Uuid) -> Result<Option<
     let (target, _) = args.run.target.open_run(true, |_| true).await?;
     let now = target.platform.release().await.or_exit(Exit::Failed, &[])?;
     let prepare = move || {
-        let has_change = gitops::has_undone_change(&plan, &now).or_exit(Exit::Usage, &[])?;
+        let has_change = baoctl_gitops::has_undone_change(&plan, &now).or_exit(Exit::Usage, &[])?;
         let prepared = has_change
-            .then(|| gitops::prepare_return(&plan, run))
+            .then(|| baoctl_gitops::prepare_return(&plan, run))
             .transpose();
         let prepared =
             prepared.map_err(|why| format!("{STILL_IN_GIT}. baoctl cannot undo it: {why}"));
@@ -249,7 +249,7 @@ async fn prepare_return(args: &Args, plan: GitPlan, run: Uuid) -> Result<Option<
             &["`git revert` that commit and push, then the same command"],
         )
     };
-    crate::model::spawn_blocking(prepare).await?
+    baoctl_core::model::spawn_blocking(prepare).await?
 }
 
 /// Commits that undo unless the rollback has, and publishes it as the flags say.
@@ -259,11 +259,11 @@ fn publish_return(args: &Args, change: &Change, mut branch: Branch) -> Result<Ex
         return Ok(Exit::Done);
     }
     (branch.push, branch.pull_request) = (args.push, args.pull_request);
-    let commit = || gitops::commit(&args.repo, change, &branch).or_exit(Exit::Failed, &[]);
+    let commit = || baoctl_gitops::commit(&args.repo, change, &branch).or_exit(Exit::Failed, &[]);
     if args.push || args.pull_request {
         return print_commit(args, change, &commit()?, &describe_merge(change));
     }
-    if !gitops::has_branch(&args.repo, &branch.name).or_exit(Exit::Usage, &[])? {
+    if !baoctl_gitops::has_branch(&args.repo, &branch.name).or_exit(Exit::Usage, &[])? {
         commit()?;
     }
     let why = change.add_verdict(
@@ -283,16 +283,17 @@ async fn publish(args: &Args, change: &Change, mut branch: Branch) -> Result<Exi
     branch.push = args.push;
     branch.pull_request = args.pull_request;
     if !args.network_only
-        && !gitops::has_branch(&args.repo, &branch.name).or_exit(Exit::Usage, &[])?
+        && !baoctl_gitops::has_branch(&args.repo, &branch.name).or_exit(Exit::Usage, &[])?
     {
         // Merged into the directory of another cluster, the change would start an empty server there.
         let (target, _) = args.run.target.open_run(true, |_| true).await?;
         let maker = target.platform.find_maker().await;
         if let Some(maker) = maker.or_exit(Exit::Failed, &[])? {
-            gitops::compare_maker(&args.repo, change, &maker).or_exit(Exit::Preflight, &[])?;
+            baoctl_gitops::compare_maker(&args.repo, change, &maker)
+                .or_exit(Exit::Preflight, &[])?;
         }
     }
-    let result = gitops::commit(&args.repo, change, &branch).or_exit(Exit::Failed, &[])?;
+    let result = baoctl_gitops::commit(&args.repo, change, &branch).or_exit(Exit::Failed, &[])?;
     let next = if args.network_only {
         ""
     } else {

@@ -2,8 +2,8 @@
 
 use super::args::RepositoryArgs;
 use super::run::StartArgs;
-use crate::operation::RunKind;
 use crate::session::{Exit, Result, RunOptions};
+use baoctl_actions::operation::RunKind;
 
 /// Move a server from file storage to a Raft cluster
 ///

@@ -6,12 +6,12 @@ use secrecy::ExposeSecret;
 
 use super::args::{RepositoryArgs, check_readable};
 use super::run::StartArgs;
-use crate::context::Request;
-use crate::files;
-use crate::operation::RunKind;
-use crate::platform::NewSeal;
-use crate::platform::config::SHAMIR;
 use crate::session::{Exit, OpenTarget, OrExit, Result};
+use baoctl_actions::operation::RunKind;
+use baoctl_checks::context::Request;
+use baoctl_core::files;
+use baoctl_platform::NewSeal;
+use baoctl_platform::config::SHAMIR;
 
 /// Give a cluster on Raft another seal: auto-unseal, or back to unseal shares
 ///

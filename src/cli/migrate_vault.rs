@@ -1,8 +1,8 @@
 //! `baoctl migrate-vault`.
 
 use super::run::StartArgs;
-use crate::operation::RunKind;
 use crate::session::{Exit, Result, RunOptions};
+use baoctl_actions::operation::RunKind;
 
 /// Move a HashiCorp Vault to an empty release of OpenBao beside it
 ///

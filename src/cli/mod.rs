@@ -39,5 +39,4 @@ mod target;
 mod upgrade;
 mod watch;
 
-pub use command::check_command_line;
-pub use command::{Cli, main};
+pub use command::{Cli, check_command_line, main};

@@ -1,8 +1,8 @@
 //! Decides the reads of a new run: standbys forward them, unless the operator gives that up.
 
-use crate::model::StorageKind;
-use crate::platform::standbys::{CONSISTENT_READS, ConsistentReads, STANDBY_READS, forwards_reads};
 use crate::session::{Chain, ChainRun, Exit, OpenTarget, OrExit, Result};
+use baoctl_core::model::StorageKind;
+use baoctl_platform::standbys::{CONSISTENT_READS, ConsistentReads, STANDBY_READS, forwards_reads};
 
 /// Returns the changes that a run has recorded.
 pub(super) fn find_reads(run: &ChainRun) -> Option<ConsistentReads> {

@@ -6,9 +6,9 @@ use clap::{Args, FromArgMatches};
 use jiff::Timestamp;
 
 use super::target::{PlatformKind, TargetArgs, find_state_directory, path_part};
-use crate::files::create_private_directory;
-use crate::model::RemoteCaller;
 use crate::session::{JOURNAL, RefusedCommand};
+use baoctl_core::files::create_private_directory;
+use baoctl_core::model::RemoteCaller;
 
 /// The commands that start a run which `rollback` can mean.
 const STARTING: [&str; 10] = [

@@ -10,21 +10,21 @@ use super::input::check_input;
 use super::keys::{KeysArgs, is_stream};
 use super::reads::choose_reads;
 use crate::attach::Host;
-use crate::bao::{CliToken, Keys};
-use crate::event::{Level, Observer};
-use crate::files;
-use crate::model::{Mode, StorageKind, quote};
-use crate::operation::{self, OldData};
-use crate::platform::Error;
-use crate::platform::local::{
-    CreateOptions, LocalPlatform, Protection, SampleOptions, find_bao, make_source, start_on_copy,
-};
-use crate::platform::prelude::*;
-use crate::runbook::Loaded;
 use crate::session::{
     Chain, CommandError, Exit, KEEP, OpenTarget, OrExit, Result, RunOptions, RunSession,
     check_range, check_unlocked, show_action,
 };
+use baoctl_actions::operation::{self, OldData};
+use baoctl_actions::runbook::Loaded;
+use baoctl_bao::{CliToken, Keys};
+use baoctl_core::event::{Level, Observer};
+use baoctl_core::files;
+use baoctl_core::model::{Mode, StorageKind, quote};
+use baoctl_machine::local::{
+    CreateOptions, LocalPlatform, Protection, SampleOptions, find_bao, make_source, start_on_copy,
+};
+use baoctl_platform::Error;
+use baoctl_platform::prelude::*;
 
 /// Carry out a whole migration on local servers
 ///

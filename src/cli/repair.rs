@@ -12,9 +12,9 @@ use super::join::read_address;
 use super::keys::is_stream;
 use super::restore::check_token_file;
 use super::run::StartArgs;
-use crate::operation::{RunKind, command_of};
 use crate::session::{Exit, Result, RunOptions};
-use crate::storage::input::{Input, Preference};
+use baoctl_actions::operation::{RunKind, command_of};
+use baoctl_storage::input::{Input, Preference};
 
 /// Repair a broken member or a lost quorum
 ///

@@ -8,9 +8,10 @@ use super::args::print_document;
 use super::history::describe_run;
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
-use crate::context::check_facts;
 use crate::session::{Exit, OrExit, Result, load_recorded};
-use crate::{journal, report, ui};
+use crate::{report, ui};
+use baoctl_checks::context::check_facts;
+use baoctl_core::journal;
 
 /// Print the report of a run as Markdown
 ///

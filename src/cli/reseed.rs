@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use super::args::absolute;
 use super::run::StartArgs;
-use crate::operation::RunKind;
 use crate::session::{Exit, Result, RunOptions};
+use baoctl_actions::operation::RunKind;
 
 /// Replace a server with an empty Raft cluster that has new keys
 ///

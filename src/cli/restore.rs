@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use super::input::{check_input, prepare_restore};
 use super::join::read_address;
 use super::run::StartArgs;
-use crate::check::find_existing_data;
-use crate::context::SnapshotSource;
-use crate::operation::{RunKind, command_of};
 use crate::session::{Exit, OpenTarget, Result, RunOptions, blocks_new_run};
-use crate::storage::input::Preference;
+use baoctl_actions::operation::{RunKind, command_of};
+use baoctl_checks::check::find_existing_data;
+use baoctl_checks::context::SnapshotSource;
+use baoctl_storage::input::Preference;
 
 /// Restore a Raft snapshot or a data directory
 ///
@@ -137,9 +137,9 @@ pub(super) fn check_token_file(given: &Path) -> Result<PathBuf> {
         "baoctl prints no token".to_owned()
     } else if path.symlink_metadata().is_ok() {
         "it exists, and baoctl replaces no file".to_owned()
-    } else if let Some(why) = crate::files::explain_tracked(&path) {
+    } else if let Some(why) = baoctl_core::files::explain_tracked(&path) {
         why
-    } else if let Err(error) = tempfile::tempfile_in(crate::files::directory_of(&path)) {
+    } else if let Err(error) = tempfile::tempfile_in(baoctl_core::files::directory_of(&path)) {
         error.to_string()
     } else {
         return Ok(path);

@@ -6,10 +6,10 @@ use super::args::absolute;
 use super::run::ReopenArgs;
 use super::snapshot::read_seal_key;
 use super::target::PlatformKind;
-use crate::action::KeepWrites;
-use crate::context::RepositorySource;
-use crate::engine::RollbackOptions;
 use crate::session::{Exit, Result, RunCommand, RunOptions};
+use baoctl_actions::action::KeepWrites;
+use baoctl_checks::context::RepositorySource;
+use baoctl_engine::RollbackOptions;
 
 /// Undo the newest run: return to the old storage, members, seal or version
 ///

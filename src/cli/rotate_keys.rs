@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use super::args::{RepositoryArgs, absolute, check_readable};
 use super::run::StartArgs;
-use crate::context::{KeyRequest, Request};
-use crate::model::counted;
-use crate::operation::RunKind;
 use crate::session::{Exit, Result};
+use baoctl_actions::operation::RunKind;
+use baoctl_checks::context::{KeyRequest, Request};
+use baoctl_core::model::counted;
 
 /// Replace the unseal or recovery keys of a cluster on Raft by new shares
 ///

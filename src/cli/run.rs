@@ -10,16 +10,16 @@ use super::reads::choose_reads;
 use super::repair::unseal_only;
 use super::target::{PlatformKind, TargetArgs};
 use crate::attach::Host;
-use crate::context::{Request, RunArguments};
-use crate::engine::StepRange;
-use crate::journal::State;
-use crate::model::Mode;
-use crate::operation::{RunKind, command_of};
-use crate::platform::standbys::{CONSISTENT_READS, STANDBY_READS};
 use crate::session::{
     CleanupOptions, CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunOptions,
     RunSession, blocks_new_run, check_range, keep_target_inputs, load_runbook_of, show_error,
 };
+use baoctl_actions::operation::{RunKind, command_of};
+use baoctl_checks::context::{Request, RunArguments};
+use baoctl_core::journal::State;
+use baoctl_core::model::Mode;
+use baoctl_engine::StepRange;
+use baoctl_platform::standbys::{CONSISTENT_READS, STANDBY_READS};
 
 /// Flags of every command that starts a run.
 #[derive(Debug, clap::Args)]

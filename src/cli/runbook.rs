@@ -6,9 +6,9 @@ use clap::Subcommand;
 use serde_json::json;
 
 use super::args::print_document;
-use crate::runbook::{self, Loaded};
 use crate::session::{Exit, OrExit, Result};
 use crate::ui;
+use baoctl_actions::runbook::{self, Loaded};
 
 /// List, print and validate runbooks
 #[derive(Debug, clap::Args)]

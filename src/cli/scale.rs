@@ -2,8 +2,8 @@
 
 use super::args::RepositoryArgs;
 use super::run::StartArgs;
-use crate::operation::RunKind;
 use crate::session::{Exit, Result, RunOptions};
+use baoctl_actions::operation::RunKind;
 
 /// Add members to a release on Raft, up to three or five voters
 ///

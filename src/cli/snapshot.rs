@@ -13,15 +13,15 @@ use serde_json::json;
 pub(super) use self::open::read_seal_key;
 use self::open::{AccessArgs, SourceArgs};
 use super::input::{open_current, open_input, print_notes, refuse_input};
-use crate::model::quote;
 use crate::session::{CommandError, Exit, OrExit, Result};
-use crate::storage::input::{Input, Preference};
-use crate::storage::snapshot::merge_digests;
-use crate::storage::{
-    self, ConvertOptions, Diff, Digest, DigestList, DigestSource, ReadOptions, SnapshotDigests,
+use crate::ui::{self, Progress};
+use baoctl_core::model::quote;
+use baoctl_storage::input::{Input, Preference};
+use baoctl_storage::snapshot::merge_digests;
+use baoctl_storage::{
+    ConvertOptions, Diff, Digest, DigestList, DigestSource, ReadOptions, SnapshotDigests,
     SnapshotReader, SourceState, data_dir,
 };
-use crate::ui::{self, Progress};
 
 /// Inspect, verify, convert and compare Raft snapshots, and read their secrets
 #[derive(Debug, clap::Args)]
@@ -112,7 +112,7 @@ fn open_snapshot(file: &Path) -> Result<SnapshotReader<std::fs::File>> {
 
 fn inspect(file: &Path, as_json: bool) -> Result<Exit> {
     let snapshot = open_snapshot(file)?;
-    let found = storage::inspect(snapshot, &Progress::new("read the snapshot"))?;
+    let found = baoctl_storage::inspect(snapshot, &Progress::new("read the snapshot"))?;
     if as_json {
         ui::print_json(&json!({"version": 1, "inspection": found}));
         return Ok(Exit::Done);
@@ -154,7 +154,7 @@ fn inspect(file: &Path, as_json: bool) -> Result<Exit> {
 
 fn verify(file: &Path) -> Result<Exit> {
     let snapshot = open_snapshot(file)?;
-    let entries = storage::verify(snapshot, &Progress::new("verify the snapshot"))?.entries;
+    let entries = baoctl_storage::verify(snapshot, &Progress::new("verify the snapshot"))?.entries;
     let file = file.display();
     ui::print_line(&format!(
         "{file}: complete, {entries} entries, all checksums match"
@@ -163,7 +163,7 @@ fn verify(file: &Path) -> Result<Exit> {
 }
 
 fn read_graft(snapshot: &Path) -> Result<Vec<u8>> {
-    let found = storage::read_raft_tls(open_snapshot(snapshot)?)?;
+    let found = baoctl_storage::read_raft_tls(open_snapshot(snapshot)?)?;
     let found =
         found.ok_or_else(|| format!("{} has no core/raft/tls to graft", snapshot.display()));
     found.or_exit(Exit::Usage, &["baoctl snapshot inspect FILE"])
@@ -171,7 +171,7 @@ fn read_graft(snapshot: &Path) -> Result<Vec<u8>> {
 
 fn convert(directory: &Path, out: &Path, graft: Option<&Path>) -> Result<Exit> {
     let raft_tls = graft.map(read_graft).transpose()?;
-    let scratch = crate::files::directory_of(out);
+    let scratch = baoctl_core::files::directory_of(out);
     let options = ConvertOptions {
         raft_tls,
         ..ConvertOptions::new(ReadOptions::new(SourceState::Sealed), scratch)
@@ -181,11 +181,11 @@ fn convert(directory: &Path, out: &Path, graft: Option<&Path>) -> Result<Exit> {
     let title = "convert the data directory";
     let (made, root) = match &input {
         Input::Data(copy) => (
-            storage::convert_data(copy.source(), out, &options, &Progress::new(title))?,
+            baoctl_storage::convert_data(copy.source(), out, &options, &Progress::new(title))?,
             copy.root(),
         ),
         Input::Snapshot(found) if found.is_converted => (
-            storage::rewrite_snapshot(
+            baoctl_storage::rewrite_snapshot(
                 found.read()?,
                 out,
                 &options,
@@ -238,7 +238,7 @@ struct Side<'a> {
 }
 
 impl DigestSource for Side<'_> {
-    fn next_digest(&mut self, key: &mut String) -> storage::Result<Option<Digest>> {
+    fn next_digest(&mut self, key: &mut String) -> baoctl_storage::Result<Option<Digest>> {
         let next = self.digests.next_digest(key);
         self.has_failed = next.is_err();
         next
@@ -247,9 +247,9 @@ impl DigestSource for Side<'_> {
 
 /// Opens the digests of a snapshot or a data directory. Those of a directory are read into `list`.
 fn open_digests<'a>(
-    (path, input): (&Path, storage::Result<Input>),
+    (path, input): (&Path, baoctl_storage::Result<Input>),
     list: &'a mut DigestList,
-) -> storage::Result<Box<dyn DigestSource + 'a>> {
+) -> baoctl_storage::Result<Box<dyn DigestSource + 'a>> {
     let copy = match input? {
         Input::Snapshot(found) => return Ok(Box::new(SnapshotDigests(found.read()?))),
         Input::Data(copy) => copy,
@@ -278,7 +278,7 @@ fn diff([a, b]: [&Path; 2], old_files: bool, as_json: bool) -> Result<Exit> {
     };
     let mut right = open_digests((b, open_current(b, old_files)?), &mut right)
         .map_err(|error| unreadable(b, error))?;
-    let found = storage::diff_entries(&mut left, right.as_mut());
+    let found = baoctl_storage::diff_entries(&mut left, right.as_mut());
     let found = found.map_err(|error| unreadable(if left.has_failed { a } else { b }, error))?;
     Ok(print_diff(&found, a, b, as_json))
 }

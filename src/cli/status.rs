@@ -7,24 +7,24 @@ use serde_json::json;
 
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
-use crate::action::STOP_OTHER_CLUSTER;
 use crate::attach::find_open_question;
-use crate::context::{
-    Diagnosis, NO_FILE_STORAGE, Remedy, SealedSource, Source, Survey, VolumeStores, check_facts,
-    diagnose, is_set_back, lacks_file_storage,
-};
-use crate::engine::fact;
-use crate::journal::{self, State};
-use crate::model::{Mode, StorageKind};
-use crate::platform::standbys::{drops_setting, forwards_reads};
-use crate::platform::{FoundStore, kubernetes};
-use crate::runbook::Loaded;
 use crate::session::{
     Chain, Exit, KEEP, MemberStatus, OpenTarget, Result, RunOptions, STOPPED, blocks_new_run,
     describe_cut_off, describe_max_outage, describe_service, find_leader, find_serving,
     has_leader_elsewhere, observe_closed_services, observe_members,
 };
 use crate::ui;
+use baoctl_actions::action::STOP_OTHER_CLUSTER;
+use baoctl_actions::runbook::Loaded;
+use baoctl_checks::context::{
+    Diagnosis, NO_FILE_STORAGE, Remedy, SealedSource, Source, Survey, VolumeStores, check_facts,
+    diagnose, is_set_back, lacks_file_storage,
+};
+use baoctl_core::journal::{self, State};
+use baoctl_core::model::{Mode, StorageKind};
+use baoctl_engine::fact;
+use baoctl_platform::FoundStore;
+use baoctl_platform::standbys::{drops_setting, forwards_reads};
 
 /// Show the migration's progress and each server's state
 ///
@@ -243,7 +243,7 @@ async fn find_lock_holder(target: &OpenTarget) -> Option<String> {
         return Some(holder.map_or_else(|| "another process".to_owned(), |it| it.to_string()));
     }
     let platform = target.kubernetes.as_ref()?;
-    let holder = kubernetes::holder(platform.cluster(), platform.release_name()).await;
+    let holder = baoctl_kubernetes::holder(platform.cluster(), platform.release_name()).await;
     let holder = holder.ok()??;
     holder.is_recent().then_some(holder.identity)
 }
@@ -439,7 +439,7 @@ async fn print_json(target: &OpenTarget, status: &Status) {
         Some(json!({
             "run": header.run,
             "runbook": header.runbook.name,
-            "command": crate::operation::of_run(state).profile().command.name,
+            "command": baoctl_actions::operation::of_run(state).profile().command.name,
             "arguments": super::hosts::list_arguments(state),
             "operation": header.inputs.get(crate::session::OPERATION),
             "finished": state.ended_at().is_some(),
@@ -486,9 +486,9 @@ mod tests {
     use jiff::Timestamp;
 
     use super::*;
-    use crate::journal::{FORMAT, Header, Mark, Record, RunbookText};
-    use crate::model::Target;
     use crate::session::contradict_journal;
+    use baoctl_core::journal::{FORMAT, Header, Mark, Record, RunbookText};
+    use baoctl_core::model::Target;
 
     fn finished_run(mode: Mode) -> State {
         run_with(mode, &[Record::Finished])

@@ -11,18 +11,19 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 
 use super::reads::find_reads;
-use crate::context::LeftBehind;
-use crate::files::FileError;
-use crate::journal::State;
-use crate::model::quote;
-use crate::operation::RunKind;
-use crate::platform::kubernetes::{self, Cluster, DriverKind, KubernetesPlatform};
-use crate::platform::{self, Platform, local::LocalPlatform};
-use crate::runbook::Loaded;
 use crate::session::{
     Chain, Choice, CommandError, DRIVER, Exit, Inputs, OpenTarget, OrExit, Result, TargetFlags,
     VAULT, blocks_new_run, join_flags,
 };
+use baoctl_actions::operation::RunKind;
+use baoctl_actions::runbook::Loaded;
+use baoctl_checks::context::LeftBehind;
+use baoctl_core::files::FileError;
+use baoctl_core::journal::State;
+use baoctl_core::model::quote;
+use baoctl_kubernetes::{Cluster, DriverKind, KubernetesPlatform};
+use baoctl_machine::local::LocalPlatform;
+use baoctl_platform::Platform;
 
 /// Kind of platform that the server runs on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -285,7 +286,7 @@ impl TargetArgs {
         let cluster = cluster.map_err(|error| {
             // The named context does not exist, so the same flags would fail again.
             let next = match error {
-                platform::Error::Refused(_) => "kubectl config get-contexts".to_owned(),
+                baoctl_platform::Error::Refused(_) => "kubectl config get-contexts".to_owned(),
                 _ => flags.command("check"),
             };
             cluster_error(&error, vec![next])
@@ -303,7 +304,7 @@ impl TargetArgs {
         let platform = Arc::new(platform.map_err(|error| {
             let context = quote(context);
             let next = match error {
-                platform::Error::NoRelease(_) => vec![
+                baoctl_platform::Error::NoRelease(_) => vec![
                     format!("kubectl --context {context} get statefulsets --all-namespaces"),
                     format!(
                         "baoctl check --context {context} --namespace NAMESPACE --release NAME"
@@ -345,7 +346,7 @@ impl TargetArgs {
         inputs: &mut Inputs,
         observe_only: bool,
         voters: Option<u32>,
-    ) -> Result<kubernetes::Options> {
+    ) -> Result<baoctl_kubernetes::Options> {
         let mut keep = |name: &str, given: Option<String>| {
             inputs.extend(given.map(|given| (name.to_owned(), given)));
             inputs.get(name).cloned()
@@ -364,7 +365,7 @@ impl TargetArgs {
         let named = |it: String| DriverKind::named(&it).ok_or(why).or_exit(Exit::Usage, &[]);
         let driver = driver.map(named).transpose()?;
         let forced = self.force_conflicts.then(|| "true".to_owned());
-        Ok(kubernetes::Options {
+        Ok(baoctl_kubernetes::Options {
             kubeconfig: self.kubeconfig.clone(),
             namespace: self.namespace.clone().unwrap_or_default(),
             release: self.release_name().to_owned(),
@@ -421,7 +422,7 @@ impl TargetArgs {
             return Ok((context, namespace));
         }
         let why = "a release on Kubernetes needs --context and --namespace; they have no default";
-        let known = kubernetes::list_contexts(self.kubeconfig.as_deref());
+        let known = baoctl_kubernetes::list_contexts(self.kubeconfig.as_deref());
         let mut why = why.to_owned();
         if self.context.is_none() && !known.is_empty() {
             why = why + ". The kubeconfig has these contexts: " + &known.join(", ");
@@ -461,13 +462,13 @@ pub(super) fn find_state_directory() -> Option<PathBuf> {
     let state = std::env::var_os("XDG_STATE_HOME")
         .map(PathBuf::from)
         .filter(|path| path.is_absolute())
-        .or_else(|| crate::bao::lookup::find_home().map(|home| home.join(".local/state")));
+        .or_else(|| baoctl_bao::lookup::find_home().map(|home| home.join(".local/state")));
     state.map(|it| it.join("baoctl"))
 }
 
 /// Returns the owner of a path that this user may not read.
-fn find_other_owner(error: &platform::Error) -> Option<u32> {
-    let platform::Error::File(FileError { path, source, .. }) = error else {
+fn find_other_owner(error: &baoctl_platform::Error) -> Option<u32> {
+    let baoctl_platform::Error::File(FileError { path, source, .. }) = error else {
         return None;
     };
     let metadata = |path: &Path| path.metadata().ok();
@@ -476,9 +477,9 @@ fn find_other_owner(error: &platform::Error) -> Option<u32> {
 }
 
 /// Adds the exit code and the next commands to an error of the cluster.
-pub(super) fn cluster_error(error: &platform::Error, next: Vec<String>) -> CommandError {
+pub(super) fn cluster_error(error: &baoctl_platform::Error, next: Vec<String>) -> CommandError {
     let exit = match error {
-        platform::Error::Cluster { status, .. } => Exit::of_status(*status),
+        baoctl_platform::Error::Cluster { status, .. } => Exit::of_status(*status),
         _ => Exit::Usage,
     };
     CommandError::new(exit, error.to_string()).hints(next)

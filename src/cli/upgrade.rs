@@ -2,9 +2,9 @@
 
 use super::args::RepositoryArgs;
 use super::run::StartArgs;
-use crate::context::Request;
-use crate::operation::RunKind;
 use crate::session::{Exit, Result};
+use baoctl_actions::operation::RunKind;
+use baoctl_checks::context::Request;
 
 /// Upgrade a cluster on Raft, one member at a time
 ///

@@ -12,21 +12,21 @@ use serde_json::json;
 use super::args::parse_duration;
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
-use crate::action::copy_live_data;
-use crate::context::{self, Context, Timings, TrialResult};
-use crate::engine::fact;
-use crate::files::file_error;
-use crate::journal::State;
-use crate::model::{Mode, StorageKind};
-use crate::operation::{RunKind, command_of};
-use crate::platform::Release;
-use crate::runbook::Loaded;
 use crate::session::{
     Exit, OpenTarget, OrExit, Result, RunOptions, RunSession, check_no_outage, join_flags,
     load_recorded, load_runbook,
 };
-use crate::storage::{self, DigestReader};
 use crate::ui::{self, Output};
+use baoctl_actions::action::copy_live_data;
+use baoctl_actions::operation::{RunKind, command_of};
+use baoctl_actions::runbook::Loaded;
+use baoctl_checks::context::{self, Context, Timings, TrialResult};
+use baoctl_core::files::file_error;
+use baoctl_core::journal::State;
+use baoctl_core::model::{Mode, StorageKind};
+use baoctl_engine::fact;
+use baoctl_platform::Release;
+use baoctl_storage::DigestReader;
 
 /// Estimate the outage on the live data, and change nothing
 ///
@@ -195,14 +195,14 @@ async fn measure(target: &OpenTarget, ctx: &Context, runbook: &Loaded) -> contex
 /// Compares a copy with the last one. Only the digests of its values are kept, for the next round.
 fn compare_with_last(archive: &Path) -> context::Result<Option<Changes>> {
     let snapshot = archive.with_extension("snap");
-    let now = storage::convert::digests_path(&snapshot);
+    let now = baoctl_storage::convert::digests_path(&snapshot);
     let kept = archive.with_extension("values");
     let since = if kept.exists() {
         let open = |path: &Path| File::open(path).map_err(file_error("open", path));
         let before = open(&kept)?;
         let at = before.metadata().and_then(|it| it.modified());
         let at = at.map_err(file_error("read", &kept))?;
-        let found = storage::diff_entries(
+        let found = baoctl_storage::diff_entries(
             &mut DigestReader::new(BufReader::new(before)),
             &mut DigestReader::new(BufReader::new(open(&now)?)),
         )?;

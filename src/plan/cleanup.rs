@@ -1,14 +1,14 @@
 //! The plan that removes the leftovers of a run.
 
-use crate::action::cleanup::{
+use baoctl_actions::action::cleanup::{
     CheckNewCluster, KeepLastCopies, KeepSnapshot, RemoveDataCopies, RemoveEarlierCopies,
     RemoveLeftovers, RemoveMovedRaftFiles, RemoveSourceData,
 };
-use crate::action::{ActionSpec, DeleteRetiredKeys, RemoveKept};
-use crate::contract::{Action, ActionKind, OldData, Profile};
-use crate::engine::{ExecutionPlan, StepAction};
-use crate::journal::{CLEANUP, KEEP_SNAPSHOT};
-use crate::model::Impact;
+use baoctl_actions::action::{ActionSpec, DeleteRetiredKeys, RemoveKept};
+use baoctl_checks::contract::{Action, ActionKind, OldData, Profile};
+use baoctl_core::journal::{CLEANUP, KEEP_SNAPSHOT};
+use baoctl_core::model::Impact;
+use baoctl_engine::{ExecutionPlan, StepAction};
 
 /// The title of the step of a cleanup.
 pub(crate) const CLEANUP_TITLE: &str = "Remove the leftovers of the run";

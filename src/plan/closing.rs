@@ -7,15 +7,15 @@ use std::future::ready;
 
 use futures_util::FutureExt;
 
-use crate::action::{
+use baoctl_actions::action::{
     EndToken, FollowSchedule, KEEP_REVISIONS, KeepRevisions, KeepWrites, RETURN_REPOSITORY,
     ReturnRepository, VerifyKeys,
 };
-use crate::context::{Context, MadeToken};
-use crate::contract::{Action, ActionKind, Property, UndoRole};
-use crate::engine::{ClosingAction, ExecutionPlan, StepAction};
-use crate::journal::KEEP_WRITES;
-use crate::model::Impact;
+use baoctl_checks::context::{Context, MadeToken};
+use baoctl_checks::contract::{Action, ActionKind, Property, UndoRole};
+use baoctl_core::journal::KEEP_WRITES;
+use baoctl_core::model::Impact;
+use baoctl_engine::{ClosingAction, ExecutionPlan, StepAction};
 
 /// Their step. A step of the runbook may have the same id.
 const END: &str = "end";

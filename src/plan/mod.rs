@@ -11,13 +11,13 @@ use std::time::Duration;
 pub(crate) use self::cleanup::{CLEANUP_TITLE, CleanupScope, RunSecrets, of_cleanup};
 pub(crate) use self::closing::keep_writes;
 pub(crate) use self::outline::describe_added_actions;
-use crate::action::ReturnToSource;
-use crate::contract::{Action, ActionKind};
-use crate::engine::{ExecutionPlan, Step, StepAction};
-use crate::journal::{LAND, RETURN_TO_SOURCE};
-use crate::model::Impact;
-use crate::operation;
-use crate::runbook::{self, Runbook};
+use baoctl_actions::action::ReturnToSource;
+use baoctl_actions::operation;
+use baoctl_actions::runbook::{self, Runbook};
+use baoctl_checks::contract::{Action, ActionKind};
+use baoctl_core::journal::{LAND, RETURN_TO_SOURCE};
+use baoctl_core::model::Impact;
+use baoctl_engine::{ExecutionPlan, Step, StepAction};
 
 /// The title of the step of a landing.
 pub(crate) const LANDING_TITLE: &str = "Return the release to Flux or Argo CD";

@@ -3,10 +3,10 @@
 use itertools::Itertools;
 
 use super::{CleanupScope, of_cleanup, of_runbook};
-use crate::contract::RunKind;
-use crate::engine::ClosingAction;
-use crate::journal::KEEP_WRITES;
-use crate::runbook::Runbook;
+use baoctl_actions::runbook::Runbook;
+use baoctl_checks::contract::RunKind;
+use baoctl_core::journal::KEEP_WRITES;
+use baoctl_engine::ClosingAction;
 
 /// Returns YAML comments with the actions that end a run, its rollback and its cleanup.
 pub(crate) fn describe_added_actions(runbook: &Runbook) -> String {

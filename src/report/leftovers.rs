@@ -4,21 +4,20 @@ use std::path::Path;
 
 use itertools::Itertools;
 
-use crate::action::{
-    IN_REPOSITORY, OUTPUT_DIRECTORY, RETURN_POINT, RETURN_REPOSITORY, cleanup::COPIES,
-    last_writes::last_export,
-};
-use crate::context::{
+use baoctl_actions::action::cleanup::COPIES;
+use baoctl_actions::action::last_writes::last_export;
+use baoctl_actions::action::{IN_REPOSITORY, OUTPUT_DIRECTORY, RETURN_POINT, RETURN_REPOSITORY};
+use baoctl_actions::operation;
+use baoctl_actions::runbook::{Loaded, ManualStep, Step};
+use baoctl_checks::context::{
     BackupJobs, FollowedSchedule, KeptSnapshot, LostData, RunArguments, Source, StoppedCluster,
     SuspendedReconcilers, SyncedClients, TestedAddresses, UnkeptRevision, VerifiedBackups,
     VerifiedKeys, fact,
 };
-use crate::event::{KEPT, RolledBack, TASK};
-use crate::journal::{RETURN_TO_SOURCE, State};
-use crate::model::{ActionStatus, Mode, quote};
-use crate::operation;
-use crate::platform::host::find_changed_file;
-use crate::runbook::{Loaded, ManualStep, Step};
+use baoctl_core::event::{KEPT, RolledBack, TASK};
+use baoctl_core::journal::{RETURN_TO_SOURCE, State};
+use baoctl_core::model::{ActionStatus, Mode, quote};
+use baoctl_machine::host::find_changed_file;
 
 /// Describes the end of a cleanup.
 pub fn describe_cleanup(state: &State) -> String {

@@ -5,19 +5,18 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::RunHistory;
-use super::leftovers::describe_cleanup;
-use super::leftovers::find_commit;
+use super::leftovers::{describe_cleanup, find_commit};
 use super::markdown::{code, escape, line, row, write_section};
-use crate::action::ActionSpec;
-use crate::context::{Checks, Fact};
-use crate::engine::{Step, StepAction};
-use crate::journal::{ActionId, CLEANUP, LAND, Mark, Record, State};
-use crate::model::{ActionStatus, Finding, Impact, StepStatus};
 use crate::plan::{CLEANUP_TITLE, LANDING_TITLE};
 use crate::rollback::describe_lost_writes;
-use crate::runbook::ManualStep;
 use crate::ui::sink::format_time;
 use crate::ui::{text, theme};
+use baoctl_actions::action::ActionSpec;
+use baoctl_actions::runbook::ManualStep;
+use baoctl_checks::context::{Checks, Fact};
+use baoctl_core::journal::{ActionId, CLEANUP, LAND, Mark, Record, State};
+use baoctl_core::model::{ActionStatus, Finding, Impact, StepStatus};
+use baoctl_engine::{Step, StepAction};
 
 /// Writes all sections that follow the records.
 pub(super) fn write_log(out: &mut String, run: &RunHistory<'_>) {

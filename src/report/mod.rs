@@ -14,11 +14,11 @@ pub(crate) use leftovers::find_missed_writes;
 pub use leftovers::{describe_cleanup, describe_rollback};
 pub use summary::summarize;
 
-use crate::engine::ExecutionPlan;
-use crate::event::Event;
-use crate::files::write_private;
-use crate::journal::{self, Mark, Record, State};
-use crate::runbook::{Loaded, Runbook};
+use baoctl_actions::runbook::{Loaded, Runbook};
+use baoctl_core::event::Event;
+use baoctl_core::files::write_private;
+use baoctl_core::journal::{self, Mark, Record, State};
+use baoctl_engine::ExecutionPlan;
 
 /// The history of a run, for the sections of its report.
 struct RunHistory<'a> {

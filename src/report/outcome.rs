@@ -8,14 +8,14 @@ use super::RunHistory;
 use super::leftovers::describe_rollback;
 use super::markdown::{code, escape, line, row, write_section, write_table};
 use super::summary::summarize;
-use crate::context::{LaterChanges, SyncedClients, TestedAddresses};
-use crate::engine::fact;
-use crate::event::{RolledBack, Summary};
-use crate::journal::Record;
-use crate::model::Failure;
 use crate::ui::blocks::{describe_uncompared, was_compared};
 use crate::ui::sink::format_date_time;
 use crate::ui::{text, theme};
+use baoctl_checks::context::{LaterChanges, SyncedClients, TestedAddresses};
+use baoctl_core::event::{RolledBack, Summary};
+use baoctl_core::journal::Record;
+use baoctl_core::model::Failure;
+use baoctl_engine::fact;
 
 pub(super) fn write_header(out: &mut String, run: &RunHistory<'_>) {
     let state = run.state;

@@ -5,13 +5,13 @@ use std::path::Path;
 
 use super::leftovers::list_leftovers;
 use super::report_beside;
-use crate::context::{
+use baoctl_checks::context::{
     Achievement, AutoSeal, Backup, EntryComparison, ExactCopy, KeysFingerprint, LaterChanges,
     LeaderGap, SealedCopy, Snapshot, SyncedClients, TestedAddresses, VerifiedKeys,
 };
-use crate::engine::{ExecutionPlan, estimate_outage, fact};
-use crate::event::{StepSummary, Summary};
-use crate::journal::State;
+use baoctl_core::event::{StepSummary, Summary};
+use baoctl_core::journal::State;
+use baoctl_engine::{ExecutionPlan, estimate_outage, fact};
 
 /// Lists the checksums of the copies of the data, and the fingerprint of the keys.
 pub(super) fn list_checksums(state: &State) -> Vec<(String, String)> {
@@ -89,7 +89,7 @@ pub fn summarize(
     let worst = by_voter
         .values()
         .max_by_key(|counts| (counts.missing + counts.unexplained, counts.volatile));
-    let step = |step: &crate::engine::Step| StepSummary {
+    let step = |step: &baoctl_engine::Step| StepSummary {
         id: step.id.clone(),
         status: step.status(state),
         seconds: state.step_seconds(&step.id),

@@ -5,9 +5,9 @@ use std::os::unix::fs::PermissionsExt;
 
 use super::leftovers::list_leftovers;
 use super::*;
-use crate::context::{Backup, EntryComparison, Fact, Source, Timings};
-use crate::journal::{ActionId, Header, Journal, RunbookText};
-use crate::model::{ActionStatus, CheckStatus, Failure, Finding, Mode, ParityCounts, Target};
+use baoctl_checks::context::{Backup, EntryComparison, Fact, Source, Timings};
+use baoctl_core::journal::{ActionId, Header, Journal, RunbookText};
+use baoctl_core::model::{ActionStatus, CheckStatus, Failure, Finding, Mode, ParityCounts, Target};
 
 fn header() -> Header {
     let loaded = Loaded::named("migrate-raft").unwrap();

@@ -1,12 +1,12 @@
 //! The rollback that takes the new cluster's data back to the source.
 
 use super::Rollback;
-use crate::action::KeepWrites;
-use crate::action::lost_writes::check_no_other_members;
-use crate::context::{Context, DATA_ACTIONS};
-use crate::engine::{Error, Result, RollbackOptions, RunOutcome};
-use crate::journal::{KEEP_WRITES, LostWrites};
 use crate::plan;
+use baoctl_actions::action::KeepWrites;
+use baoctl_actions::action::lost_writes::check_no_other_members;
+use baoctl_checks::context::{Context, DATA_ACTIONS};
+use baoctl_core::journal::{KEEP_WRITES, LostWrites};
+use baoctl_engine::{Error, Result, RollbackOptions, RunOutcome};
 
 /// The other kinds of action whose undo stops the members.
 const STOPPING: [&str; 3] = ["switch-to-raft", "init", "replace-source"];

@@ -1,12 +1,12 @@
 //! Finds and counts the writes of clients that a rollback loses.
 
 use super::Rollback;
-use crate::action::{last_writes, lost_writes, new_cluster, served_store};
-use crate::context::{self, Checks, DATA_ACTIONS, Fact};
-use crate::engine::{Error, Result, RollbackOptions};
-use crate::event::Level;
-use crate::journal::LostWrites;
-use crate::model::ParityCounts;
+use baoctl_actions::action::{last_writes, lost_writes, new_cluster, served_store};
+use baoctl_checks::context::{self, Checks, DATA_ACTIONS, Fact};
+use baoctl_core::event::Level;
+use baoctl_core::journal::LostWrites;
+use baoctl_core::model::ParityCounts;
+use baoctl_engine::{Error, Result, RollbackOptions};
 
 impl Rollback<'_> {
     /// Counts the writes of clients that the rollback loses; `None` where there can be none.

@@ -8,13 +8,13 @@ mod verdict;
 pub(crate) use self::lost_writes::describe_lost_writes;
 pub(crate) use self::safeguards::ClusterSafeguards;
 pub(crate) use self::verdict::RollbackVerdict;
-use crate::action::lost_writes::export_new_cluster;
-use crate::action::{credentials, last_writes, mounts, previous_release, rollback_trial};
-use crate::context::{Timings, fact};
-use crate::engine::{Engine, Error, Result, RollbackOptions, RunOutcome, Undo};
-use crate::event::{ApprovedBy, Confirmation, Level, Question};
-use crate::journal::LostWrites;
-use crate::model::{Impact, counted};
+use baoctl_actions::action::lost_writes::export_new_cluster;
+use baoctl_actions::action::{credentials, last_writes, mounts, previous_release, rollback_trial};
+use baoctl_checks::context::{Timings, fact};
+use baoctl_core::event::{ApprovedBy, Confirmation, Level, Question};
+use baoctl_core::journal::LostWrites;
+use baoctl_core::model::{Impact, counted};
+use baoctl_engine::{Engine, Error, Result, RollbackOptions, RunOutcome, Undo};
 
 /// The rollback of an engine's run.
 pub(crate) struct Rollback<'a> {

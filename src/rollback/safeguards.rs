@@ -3,10 +3,10 @@
 use async_trait::async_trait;
 
 use super::Rollback;
-use crate::action::{credentials, new_cluster};
-use crate::context::{self, Context};
-use crate::engine::{Engine, Result, RollbackOptions, RunOutcome, Safeguards};
-use crate::operation;
+use baoctl_actions::action::{credentials, new_cluster};
+use baoctl_actions::operation;
+use baoctl_checks::context::{self, Context};
+use baoctl_engine::{Engine, Result, RollbackOptions, RunOutcome, Safeguards};
 
 /// The safeguards of each run on real servers.
 pub(crate) struct ClusterSafeguards;

@@ -1,10 +1,9 @@
 //! Makes the checks of a rollback without starting one, for `history`.
 
 use super::Rollback;
-use crate::action::{lost_writes, previous_release};
-use crate::context::{self, Keys};
-use crate::engine::Error;
-use crate::platform;
+use baoctl_actions::action::{lost_writes, previous_release};
+use baoctl_checks::context::{self};
+use baoctl_engine::Error;
 
 /// The result of the checks that a rollback makes before its question.
 pub(crate) enum RollbackVerdict {
@@ -20,9 +19,9 @@ impl From<context::Error> for RollbackVerdict {
             context::Error::Refused { .. }
             | context::Error::WrongKey { .. }
             | context::Error::Storage(_)
-            | context::Error::Platform(platform::Error::Refused(_) | platform::Error::Storage(_)) => {
-                Self::Refused(error.to_string())
-            }
+            | context::Error::Platform(
+                baoctl_platform::Error::Refused(_) | baoctl_platform::Error::Storage(_),
+            ) => Self::Refused(error.to_string()),
             _ => Self::Unchecked(error.to_string()),
         }
     }
@@ -40,7 +39,7 @@ impl Rollback<'_> {
     async fn pass_checks(&self) -> Result<(), RollbackVerdict> {
         let ctx = &self.engine.observing_context();
         previous_release::check_revision(ctx).await?;
-        if Keys::of_source(ctx).await.is_err() {
+        if ctx.find_source_keys().await.is_err() {
             return Err(RollbackVerdict::Unchecked(
                 "give the keys with --keys-file".to_owned(),
             ));

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use super::next_command::continue_command;
 use super::{Chain, ChainRun, OpenTarget, RunOptions, RunSession};
-use crate::check;
-use crate::context::{
+use baoctl_checks::check;
+use baoctl_checks::context::{
     Achievement, Context, Cure, Keys, Problem, Request, Result, RunArguments, Survey, diagnose,
-    fact, is_set_back,
+    fact, is_set_back, read_keys_file,
 };
-use crate::event::Fanout;
-use crate::model::{Failure, StorageKind};
+use baoctl_core::event::Fanout;
+use baoctl_core::model::{Failure, StorageKind};
 
 /// The longest wait for a survey that only completes a message.
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -55,7 +55,7 @@ impl RunSession {
         if let Some(waiting) = &mut history.waiting
             && let Some(run) = self.chain.find(waiting.id)
             && let Some(Request::Keys(request)) = run.request()
-            && let Ok(new) = Keys::read_file(&request.out)
+            && let Ok(new) = read_keys_file(&request.out)
         {
             let ctx = self.create_context(Arc::new(Fanout::default()));
             let are_in_force = fact::<Achievement>(&run.state).is_some()
@@ -100,7 +100,8 @@ impl RunSession {
             return;
         }
         let ctx = &self.target.survey(&chain, &self.options);
-        let token = Keys::find_any(ctx)
+        let token = ctx
+            .find_any_keys()
             .await
             .ok()
             .filter(Keys::has_token)

@@ -3,11 +3,11 @@
 use super::chain::{Chain, RefusedCommand, RollbackObstacle};
 use super::next_command::continue_command;
 use super::{Exit, Inputs, OpenTarget, Result, RunCommand, RunOptions};
-use crate::check;
-use crate::context::SnapshotSource;
-use crate::model::{StorageKind, quote};
-use crate::operation::Profile;
-use crate::platform::{SecretName, SuspendedBy};
+use baoctl_actions::operation::Profile;
+use baoctl_checks::check;
+use baoctl_checks::context::SnapshotSource;
+use baoctl_core::model::{StorageKind, quote};
+use baoctl_platform::{SecretName, SuspendedBy};
 
 /// Refuses a new run that does not fit the runs before it.
 pub(super) async fn check_new_run(

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use super::{ChainRun, OpenTarget, Result, RunIo, RunOptions, RunSession, load_recorded};
-use crate::context::RunArguments;
-use crate::engine::Interrupt;
-use crate::event::{AutoApprove, Fanout};
-use crate::model::Mode;
 use crate::rollback::{Rollback, RollbackVerdict};
+use baoctl_checks::context::RunArguments;
+use baoctl_core::event::{AutoApprove, Fanout};
+use baoctl_core::model::Mode;
+use baoctl_engine::Interrupt;
 
 impl ChainRun {
     /// Makes the checks of its rollback. It takes no lock, so it keeps no other command from starting.

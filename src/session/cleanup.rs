@@ -11,13 +11,13 @@ use uuid::Uuid;
 use super::chain::ChainRun;
 use super::inputs::KEYS_FILE;
 use super::{RunCommand, RunSession};
-use crate::action::cleanup::{KeepLastCopies, KeepSnapshot, RemoveEarlierCopies, RunFate};
-use crate::context::last_copy::Descent;
-use crate::context::{GivenUpFiles, Request, Source, fact};
-use crate::engine::ExecutionPlan;
-use crate::journal::State;
-use crate::operation::{self, OldData};
 use crate::plan::{self, CleanupScope, RunSecrets};
+use baoctl_actions::action::cleanup::{KeepLastCopies, KeepSnapshot, RemoveEarlierCopies, RunFate};
+use baoctl_actions::operation::{self, OldData};
+use baoctl_checks::context::last_copy::Descent;
+use baoctl_checks::context::{GivenUpFiles, Request, Source, fact};
+use baoctl_core::journal::State;
+use baoctl_engine::ExecutionPlan;
 
 /// The operator's choices for a cleanup.
 #[derive(Debug, Clone, Copy, Default)]

@@ -10,15 +10,15 @@ use super::chain_guard::check_others_have_ended;
 use super::guard::parse_copy;
 use super::{Chain, CommandError, Exit, OpenTarget, Result};
 use crate::attach::can_ask;
-use crate::engine::JournalReplicator;
-use crate::event::{Answer, Confirmation, Question};
-use crate::journal::{self, JournalCopyError};
-use crate::model::Impact;
-use crate::platform::kubernetes::{
-    self, ClusterJournalCopy, Earlier, Holder, KubernetesPlatform, LockOwner, ReleaseLock,
+use crate::ui::{self, Prompt};
+use baoctl_core::event::{Answer, Confirmation, Question};
+use baoctl_core::journal::{self, JournalCopyError};
+use baoctl_core::model::Impact;
+use baoctl_engine::JournalReplicator;
+use baoctl_kubernetes::{
+    ClusterJournalCopy, Earlier, Holder, KubernetesPlatform, LockOwner, ReleaseLock,
     ReleaseLockError,
 };
-use crate::ui::{self, Prompt};
 
 /// The lock of this process on a release, with the journal copy.
 pub struct ClusterLock {
@@ -60,7 +60,7 @@ impl ClusterLock {
             return Err(target.error(Exit::Usage, why, &["status"]));
         };
         let (cluster, release) = (platform.cluster(), platform.release_name());
-        let holder = kubernetes::holder(cluster, release).await;
+        let holder = baoctl_kubernetes::holder(cluster, release).await;
         let holder = holder.map_err(|error| lock_error(&error.into(), target))?;
         if let Some(holder) = holder.filter(|holder| !yes && holder.is_recent()) {
             confirm_take_over(&holder).await?;
@@ -120,7 +120,7 @@ impl ClusterLock {
         let remove = async || -> std::result::Result<(), JournalCopyError> {
             self.lock.check().await?;
             if all {
-                kubernetes::remove_earlier_copies(cluster, release).await?;
+                baoctl_kubernetes::remove_earlier_copies(cluster, release).await?;
             } else {
                 self.platform.remove_source_helper().await?;
             }
@@ -178,7 +178,7 @@ async fn make_room(
         None => copy,
     };
     let (cluster, release) = (platform.cluster(), platform.release_name());
-    let saved = kubernetes::save_earlier_copy(cluster, release, other, journal).await;
+    let saved = baoctl_kubernetes::save_earlier_copy(cluster, release, other, journal).await;
     saved.map_err(|error| lock_error(&error.into(), target))
 }
 

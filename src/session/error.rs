@@ -135,12 +135,12 @@ impl<T, E: Display> OrExit<T> for std::result::Result<T, E> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{context, platform};
+    use baoctl_checks::context;
 
     #[test]
     fn missing_right_has_its_own_exit_code() {
         let exit = |status| {
-            let error = context::Error::Platform(platform::Error::Cluster {
+            let error = context::Error::Platform(baoctl_platform::Error::Cluster {
                 doing: "running a script in pod openbao-0 (pods/exec)".to_owned(),
                 why: "no".to_owned(),
                 status,

@@ -8,15 +8,15 @@ use super::next_command::{
 };
 use super::serving::{blocks_new_run, describe_changes};
 use super::{Exit, Inputs, RunCommand, RunSession, join_flags};
-use crate::action::has_property;
-use crate::context::{self, Remedy};
-use crate::contract::Property;
-use crate::engine::{Engine, Error};
-use crate::event::Confirmation;
-use crate::journal::{self, Phase, State};
-use crate::model::{Failure, Finding, Impact, Mode, quote};
-use crate::operation::{RunKind, command_of, faster_runbook};
 use crate::rollback::Rollback;
+use baoctl_actions::action::has_property;
+use baoctl_actions::operation::{RunKind, command_of, faster_runbook};
+use baoctl_checks::context::{self, Remedy};
+use baoctl_checks::contract::Property;
+use baoctl_core::event::Confirmation;
+use baoctl_core::journal::{self, Phase, State};
+use baoctl_core::model::{Failure, Finding, Impact, Mode, quote};
+use baoctl_engine::{Engine, Error};
 
 const PREFLIGHT: &str = "preflight";
 const LOSE_WRITES: [&str; 2] = ["rollback --export FILE", "rollback --lose-writes"];

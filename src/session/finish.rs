@@ -17,16 +17,16 @@ use super::{
     ChainRun, CommandError, Exit, OrExit, Result, RunCommand, RunIo, RunSession, last_keys,
 };
 use crate::attach::{self, FlagAnswers, Host};
-use crate::context::{Marker, Remedy, RestartFindings, TestedAddresses};
-use crate::engine::{self, Engine, Error, RunOutcome, SharedJournal, lock_journal};
-use crate::event::{AutoApprove, Banner, Event, Level, Observer, Operator};
-use crate::journal::State;
-use crate::model::{Failure, Mode};
-use crate::operation::{self, Service};
 use crate::report::{
     describe_cleanup, describe_mark, describe_rollback, find_missed_writes, summarize, write_report,
 };
-use crate::runbook::Loaded;
+use baoctl_actions::operation::{self, Service};
+use baoctl_actions::runbook::Loaded;
+use baoctl_checks::context::{Marker, Remedy, RestartFindings, TestedAddresses};
+use baoctl_core::event::{AutoApprove, Banner, Event, Level, Observer, Operator};
+use baoctl_core::journal::State;
+use baoctl_core::model::{Failure, Mode};
+use baoctl_engine::{Engine, Error, RunOutcome, SharedJournal, lock_journal};
 
 impl RunSession {
     /// Carries out the command, shows its progress and returns the exit code.
@@ -116,7 +116,7 @@ impl RunSession {
     fn describe_chain(&self) -> Option<String> {
         match self.command {
             RunCommand::Resume => {
-                let said = self.target.inputs.get(engine::EARLIER_ROLLBACKS);
+                let said = self.target.inputs.get(baoctl_engine::EARLIER_ROLLBACKS);
                 said.filter(|_| !self.is_resumed).cloned()
             }
             RunCommand::CleanUp { .. } => self.describe_cleanup_of_chain(),
@@ -153,7 +153,7 @@ impl RunSession {
         }
         let state = self.state();
         let state = state.as_deref();
-        let estimate = state.and_then(|state| engine::estimate_outage(engine.plan, state));
+        let estimate = state.and_then(|state| baoctl_engine::estimate_outage(engine.plan, state));
         let mut notes = if self.is_resumed {
             state.and_then(describe_max_outage).into_iter().collect()
         } else {
@@ -173,7 +173,7 @@ impl RunSession {
             );
         }
         let seconds = estimate.map(|estimate| estimate.seconds);
-        let plan = engine::describe_plan(engine.plan, &engine.ctx, state, seconds, notes);
+        let plan = baoctl_engine::describe_plan(engine.plan, &engine.ctx, state, seconds, notes);
         engine.observer.observe(&Event::Plan(plan));
     }
 
@@ -342,13 +342,13 @@ pub fn describe_max_outage(state: &State) -> Option<String> {
 
 /// True if clients lack something after a run that has ended. Its summary has a task for that.
 fn has_harmed_clients(state: &State) -> bool {
-    engine::fact::<RestartFindings>(state).is_some_and(|it| it.has_lost_mounts)
+    baoctl_engine::fact::<RestartFindings>(state).is_some_and(|it| it.has_lost_mounts)
         || find_missed_writes(state).is_some()
         || has_failed_address(state)
 }
 
 fn has_failed_address(state: &State) -> bool {
-    engine::fact::<TestedAddresses>(state).is_some_and(|it| it.find_failure().is_some())
+    baoctl_engine::fact::<TestedAddresses>(state).is_some_and(|it| it.find_failure().is_some())
 }
 
 fn notes(runbook: &Loaded) -> Vec<String> {

@@ -7,13 +7,13 @@ use super::chain::{Chain, ChainRun};
 use super::next_command::start_command;
 use super::runbook::load_recorded;
 use super::{CommandError, Exit, OpenTarget, Result, RunCommand, RunOptions};
-use crate::engine::{self, ExecutionPlan, StepRange};
-use crate::files::file_error;
-use crate::journal::{self, Header, State};
-use crate::model::{Impact, Target, quote};
-use crate::operation::{self, OldData};
-use crate::platform::kubernetes::DriverKind;
-use crate::runbook::Loaded;
+use baoctl_actions::operation::{self, OldData};
+use baoctl_actions::runbook::Loaded;
+use baoctl_core::files::file_error;
+use baoctl_core::journal::{self, Header, State};
+use baoctl_core::model::{Impact, Target, quote};
+use baoctl_engine::{ExecutionPlan, StepRange};
+use baoctl_kubernetes::DriverKind;
 
 /// Input that names the driver of a run on Kubernetes.
 pub const DRIVER: &str = "driver";
@@ -25,7 +25,7 @@ pub fn check_range(runbook: &Loaded, range: &StepRange, state: Option<&State>) -
         return check_round(&plan, range);
     };
     let next = match (&error, &runbook.file) {
-        (engine::Error::OutOfOrder { missing, .. }, _) => {
+        (baoctl_engine::Error::OutOfOrder { missing, .. }, _) => {
             format!("the same command with --from {missing}, or without --from")
         }
         (_, Some(file)) => format!("baoctl runbook validate {}", quote(&file.to_string_lossy())),
@@ -62,7 +62,7 @@ pub(super) fn check_max_outage(
     options: &RunOptions,
     target: &OpenTarget,
 ) -> Result<()> {
-    let exceeds = |limit| engine::check_max_outage(plan, state, &options.range, limit);
+    let exceeds = |limit| baoctl_engine::check_max_outage(plan, state, &options.range, limit);
     let next = ["resume --max-outage TIME    # with a longer time", "status"];
     match options.max_outage.and_then(exceeds) {
         Some(error) => Err(target.error(Exit::Preflight, error, &next)),
@@ -226,7 +226,7 @@ pub(crate) fn check_command(
     let rolling_back = state.is_rolling_back();
     match (command, state.ended_at()) {
         (RunCommand::RollBack(_), _) if state.is_cleaning_up() => {
-            refuse(&engine::Error::CleanedUp.to_string(), "report")
+            refuse(&baoctl_engine::Error::CleanedUp.to_string(), "report")
         }
         (RunCommand::CleanUp { .. }, _) if state.is_cleaning_up() => Ok(()),
         (RunCommand::CleanUp { .. }, None) => refuse(
@@ -260,7 +260,7 @@ pub(crate) fn check_command(
             "cleanup",
         ),
         (RunCommand::Resume, None) if rolling_back => {
-            refuse(&engine::Error::RollingBack.to_string(), "rollback")
+            refuse(&baoctl_engine::Error::RollingBack.to_string(), "rollback")
         }
         (RunCommand::Resume | RunCommand::RollBack(_), Some(_)) if rolling_back => {
             let runbook = state.runbook().map(load_recorded).transpose()?;

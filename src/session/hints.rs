@@ -5,9 +5,9 @@
 use std::sync::Arc;
 
 use super::{RunOptions, TargetFlags, join_flags};
-use crate::context::Request;
-use crate::event::{Event, Observer, RolledBack, Summary, TASK};
-use crate::model::{Finding, Invocation};
+use baoctl_checks::context::Request;
+use baoctl_core::event::{Event, Observer, RolledBack, Summary, TASK};
+use baoctl_core::model::{Finding, Invocation};
 
 /// Passes events on with whole commands.
 pub(super) struct WholeCommands(pub(super) Arc<dyn Observer>, pub(super) TargetFlags);

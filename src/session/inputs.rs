@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use super::target::Inputs;
 use super::{Exit, OpenTarget, Result, RunOptions};
-use crate::context::{ClusterAddress, RepositorySource, Request, SnapshotSource};
-use crate::journal::Header;
+use baoctl_checks::context::{ClusterAddress, RepositorySource, Request, SnapshotSource};
+use baoctl_core::journal::Header;
 
 pub(super) const KEYS_FILE: &str = "keys-file";
 /// The flag that gives the keys again if they are not stored, for example `--ask-keys`.

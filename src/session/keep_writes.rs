@@ -2,10 +2,10 @@
 
 use super::RunSession;
 use crate::attach::is_run_process;
-use crate::context::Request;
-use crate::engine::{Engine, Error, Result, RollbackOptions, RunOutcome};
-use crate::event::Level;
 use crate::rollback::Rollback;
+use baoctl_checks::context::Request;
+use baoctl_core::event::Level;
+use baoctl_engine::{Engine, Error, Result, RollbackOptions, RunOutcome};
 
 impl RunSession {
     /// Lets the rollback of this session keep the writes, as `--keep-writes` does.

@@ -10,8 +10,8 @@ use uuid::Uuid;
 
 use super::inputs::{KEYS_FILE, KEYS_ONCE};
 use super::{Inputs, RunOptions};
-use crate::files;
-use crate::journal::{Header, State};
+use baoctl_core::files;
+use baoctl_core::journal::{Header, State};
 
 /// The keys file or the flag that a process was given. It is of this machine, so it is not in the journal.
 #[derive(Serialize, Deserialize)]

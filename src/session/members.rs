@@ -8,13 +8,13 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use super::serving::{describe_changes, find_service};
-use crate::bao::SealStatus;
-use crate::context::{Context, Source, Survey, diagnose};
-use crate::engine::{ExecutionPlan, fact};
-use crate::journal::State;
-use crate::model::StorageKind;
-use crate::operation::{Service, is_cluster_of_run};
-use crate::platform::{Platform, describe_unseal};
+use baoctl_actions::operation::{Service, is_cluster_of_run};
+use baoctl_bao::SealStatus;
+use baoctl_checks::context::{Context, Source, Survey, diagnose};
+use baoctl_core::journal::State;
+use baoctl_core::model::StorageKind;
+use baoctl_engine::{ExecutionPlan, fact};
+use baoctl_platform::{Platform, describe_unseal};
 
 /// The longest wait for members whose answers only complete a message.
 const PATIENCE: Duration = Duration::from_secs(10);

@@ -7,15 +7,15 @@ use super::inputs::{
     KEYS_ONCE, LOSE_DATA, REPOSITORY, SINGLE_BACKUP, SOPS_FILE, TAKE_SERVICES, VAULT,
 };
 use super::{DRIVER, Inputs, RunCommand, RunSession, join_flags};
-use crate::context::{
+use baoctl_actions::operation::{self, RunKind, command_of};
+use baoctl_actions::runbook::Loaded;
+use baoctl_checks::context::{
     ACCEPT, FROM_BACKUP, GONE, IMAGE, LOSE_AUDIT, LOSE_ENTRIES, LOSE_WRITES, LOSE_WRITES_OF,
     OVERWRITE, TOKEN_OUT,
 };
-use crate::journal::State;
-use crate::model::quote;
-use crate::operation::{self, RunKind, command_of};
-use crate::platform::standbys::STANDBY_READS;
-use crate::runbook::Loaded;
+use baoctl_core::journal::State;
+use baoctl_core::model::quote;
+use baoctl_platform::standbys::STANDBY_READS;
 
 /// Stands in a command for keys other than those that failed.
 const OTHER_KEYS: &str = "--keys-file FILE";

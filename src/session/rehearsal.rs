@@ -8,17 +8,17 @@ use itertools::Itertools;
 use secrecy::SecretString;
 use uuid::Uuid;
 
-use crate::action::cleanup::COPIES;
-use crate::bao::{Health, Node};
-use crate::context::ROOT_TOKEN;
-use crate::engine::{ActionMeter, ExecutionPlan};
-use crate::event::{Event, Observer};
-use crate::files::{remove_directory, remove_file, write_private};
-use crate::model::{ActionStatus, Meter, SharedMeter};
-use crate::operation::OldData;
-use crate::platform::local::{LocalPlatform, Protection, SampleData, verify};
-use crate::platform::prelude::*;
-use crate::platform::{Error, Result, SecretName, ensure, refused};
+use baoctl_actions::action::cleanup::COPIES;
+use baoctl_actions::operation::OldData;
+use baoctl_bao::{Health, Node};
+use baoctl_checks::context::ROOT_TOKEN;
+use baoctl_core::event::{Event, Observer};
+use baoctl_core::files::{remove_directory, remove_file, write_private};
+use baoctl_core::model::{ActionStatus, Meter, SharedMeter};
+use baoctl_engine::{ActionMeter, ExecutionPlan};
+use baoctl_machine::local::{LocalPlatform, Protection, SampleData, verify};
+use baoctl_platform::prelude::*;
+use baoctl_platform::{Error, Result, SecretName, ensure, refused};
 
 /// File in the run directory of a rehearsal that keeps its servers.
 pub const KEEP: &str = "keep";

@@ -10,19 +10,19 @@ use uuid::Uuid;
 use super::cluster_lock::ClusterLock;
 use super::hints::WholeCommands;
 use super::{Chain, CleanupOptions, OPERATION, OpenTarget};
-use crate::context::{
+use crate::rollback::ClusterSafeguards;
+use baoctl_actions::operation;
+use baoctl_actions::runbook::Loaded;
+use baoctl_checks::context::{
     ClusterAddress, Context, Keys, Marker, RepositorySource, RunArguments, SnapshotSource,
 };
-use crate::engine::{
-    self, Engine, ExecutionPlan, Interrupt, JournalReplicator, RollbackOptions, RunOutcome,
+use baoctl_core::event::{Fanout, Observer, Operator};
+use baoctl_core::journal::{self, Header, Journal, Record, RunbookText, State};
+use baoctl_core::model::{Mode, RemoteCaller};
+use baoctl_engine::{
+    Engine, ExecutionPlan, Interrupt, JournalReplicator, RollbackOptions, RunOutcome,
     SharedJournal, StepRange, lock_journal,
 };
-use crate::event::{Fanout, Observer, Operator};
-use crate::journal::{self, Header, Journal, Record, RunbookText, State};
-use crate::model::{Mode, RemoteCaller};
-use crate::operation;
-use crate::rollback::ClusterSafeguards;
-use crate::runbook::Loaded;
 
 /// Options of a run, as the operator gave them to this process.
 #[derive(Debug, Clone, Default)]
@@ -41,7 +41,7 @@ pub struct RunOptions {
     /// The flag that gives such keys again, for example `--ask-keys`.
     pub keys_flag: Option<&'static str>,
     /// The token of the operator's shell, for keys that have none.
-    pub cli_token: Option<crate::bao::CliToken>,
+    pub cli_token: Option<baoctl_bao::CliToken>,
     /// Snapshot to restore instead of a server's data.
     pub snapshot: Option<SnapshotSource>,
     /// The cluster that the server joins.
@@ -57,7 +57,7 @@ pub struct RunOptions {
     /// Git repository that gets the change of the release.
     pub repository: Option<RepositorySource>,
     /// The arguments of a command that changes a cluster on Raft.
-    pub request: Option<crate::context::Request>,
+    pub request: Option<baoctl_checks::context::Request>,
     /// Continue without the `sops` file that the run was started with.
     pub no_sops_file: bool,
     /// Continue with a runbook that was edited after the run started.
@@ -293,7 +293,7 @@ impl RunSession {
     }
 
     /// Carries out the command.
-    pub async fn carry_out(&self, engine: &mut Engine<'_>) -> engine::Result<RunOutcome> {
+    pub async fn carry_out(&self, engine: &mut Engine<'_>) -> baoctl_engine::Result<RunOutcome> {
         match &self.command {
             RunCommand::Resume => engine.run().await,
             RunCommand::RollBack(options) => Box::pin(self.roll_back(engine, options)).await,

@@ -1,10 +1,10 @@
 //! Loads the runbook of a run: the named one, or the one in the journal.
 
 use super::{Exit, OpenTarget, OrExit, Result};
-use crate::journal::{RunbookText, State};
-use crate::model::quote;
-use crate::operation::{self, RunKind};
-use crate::runbook::{self, Loaded};
+use baoctl_actions::operation::{self, RunKind};
+use baoctl_actions::runbook::{self, Loaded};
+use baoctl_core::journal::{RunbookText, State};
+use baoctl_core::model::quote;
 
 /// Loads the named runbook, or the default one. A runbook of another kind is refused with its own command.
 pub fn load_runbook_of(kind: RunKind, name_or_file: Option<&str>) -> Result<Loaded> {

@@ -10,12 +10,12 @@ use super::{
     Exit, OpenTarget, OrExit, Result, RunCommand, RunIo, RunOptions, RunSession, load_recorded,
     lock_run_dir,
 };
-use crate::context::Remedy;
-use crate::engine::Interrupt;
-use crate::event::{Answer, ApprovedBy, Observer, Operator, Question};
-use crate::files;
-use crate::journal::{Journal, State};
-use crate::model::Mode;
+use baoctl_checks::context::Remedy;
+use baoctl_core::event::{Answer, ApprovedBy, Observer, Operator, Question};
+use baoctl_core::files;
+use baoctl_core::journal::{Journal, State};
+use baoctl_core::model::Mode;
+use baoctl_engine::Interrupt;
 
 /// The consent that the operator has given before the journal began.
 struct EarlierConsent(ApprovedBy);

@@ -1,9 +1,9 @@
 //! Tells from the journal alone what a run has changed and who serves clients.
 
-use crate::engine::ExecutionPlan;
-use crate::journal::State;
-use crate::operation::Service;
-use crate::runbook::Loaded;
+use baoctl_actions::operation::Service;
+use baoctl_actions::runbook::Loaded;
+use baoctl_core::journal::State;
+use baoctl_engine::ExecutionPlan;
 
 /// Returns who serves clients, by the journal.
 pub(super) fn find_service(plan: &ExecutionPlan, state: &State) -> Service {

@@ -17,14 +17,14 @@ use super::{
     CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunIo, RunOptions, RunSession,
     last_keys,
 };
-use crate::context::check_facts;
-use crate::engine::{EARLIER_ROLLBACKS, Interrupt};
-use crate::event::{AutoApprove, Fanout};
-use crate::journal::{self, Header, Journal, State};
-use crate::model::Mode;
-use crate::operation::{self, RunKind, command_of};
-use crate::runbook::Loaded;
 use crate::ui;
+use baoctl_actions::operation::{self, RunKind, command_of};
+use baoctl_actions::runbook::Loaded;
+use baoctl_checks::context::check_facts;
+use baoctl_core::event::{AutoApprove, Fanout};
+use baoctl_core::journal::{self, Header, Journal, State};
+use baoctl_core::model::Mode;
+use baoctl_engine::{EARLIER_ROLLBACKS, Interrupt};
 
 impl RunSession {
     /// Starts a new run: checks and locks the target, then creates the journal. A dry run only gets the checks.

@@ -6,14 +6,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::{ChainRun, CommandError, Exit, RunOptions, keys_flag, last_keys};
-use crate::context::Context;
-use crate::event::Fanout;
-use crate::files::EARLIER_RUNS;
-use crate::journal::{self, State};
-use crate::model::{Invocation, quote};
-use crate::platform::kubernetes::{Copied, KubernetesPlatform};
-use crate::platform::local::LocalPlatform;
-use crate::platform::{self, Platform};
+use baoctl_checks::context::Context;
+use baoctl_core::event::Fanout;
+use baoctl_core::files::EARLIER_RUNS;
+use baoctl_core::journal::{self, State};
+use baoctl_core::model::{Invocation, quote};
+use baoctl_kubernetes::{Copied, KubernetesPlatform};
+use baoctl_machine::local::LocalPlatform;
+use baoctl_platform::Platform;
 
 /// File name of the journal in the run directory.
 pub const JOURNAL: &str = "journal.jsonl";
@@ -58,7 +58,7 @@ pub struct OpenTarget {
     /// Inputs that a later command needs to open the target in the same way.
     pub inputs: Inputs,
     /// The journal copy in the cluster, as it was when the target was opened.
-    pub journal_copy: platform::Result<Option<Copied>>,
+    pub journal_copy: baoctl_platform::Result<Option<Copied>>,
 }
 
 impl OpenTarget {
@@ -174,7 +174,7 @@ pub(super) fn name_run(journal: &Path, command: &str) -> String {
 }
 
 /// Returns the state of a journal copy, if there is one that can be read.
-pub fn copied_state(copy: &platform::Result<Option<Copied>>) -> Option<State> {
+pub fn copied_state(copy: &baoctl_platform::Result<Option<Copied>>) -> Option<State> {
     journal::parse_copy(&copy.as_ref().ok()?.as_ref()?.bytes).ok()
 }
 

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use secrecy::ExposeSecret;
 
 use super::RunSession;
-use crate::bao::CliToken;
-use crate::context::Keys;
-use crate::event::Fanout;
+use baoctl_bao::CliToken;
+use baoctl_core::event::Fanout;
 
 impl RunSession {
     /// Lets the shell's token replace one among the keys that the source refuses.
@@ -20,7 +19,7 @@ impl RunSession {
         };
         ctx.observe_auto_seal().await;
         let node = ctx.first().and_then(|first| ctx.node(&first));
-        let (Ok(keys), Ok(node)) = (Keys::find_stored(&ctx).await, node) else {
+        let (Ok(keys), Ok(node)) = (ctx.find_stored_keys().await, node) else {
             return;
         };
         if !keys.has_token() || keys.token.expose_secret() == other.secret().expose_secret() {
@@ -46,7 +45,7 @@ impl RunSession {
         let ctx = self.create_context(Arc::new(Fanout::default()));
         ctx.observe_auto_seal().await;
         let shares = match ctx.auto_seal() {
-            Some(seal) => match Keys::find_stored(&ctx).await {
+            Some(seal) => match ctx.find_stored_keys().await {
                 Ok(keys) if keys.has_token() => {
                     format!("the `{}` seal; a token: {shares}", seal.kind)
                 }
@@ -54,7 +53,7 @@ impl RunSession {
             },
             None => shares,
         };
-        match Keys::find_token_origin(&ctx).await {
+        match ctx.find_token_origin().await {
             Some(origin) => format!("{shares}; the token of {origin}"),
             None => shares,
         }

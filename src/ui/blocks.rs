@@ -5,8 +5,8 @@ use super::output::Verbosity;
 use super::summary::{Page, format_leftovers};
 use super::text::{self, format_count, format_seconds};
 use super::theme::{Role, Theme, describe_impact, describe_mode, describe_step};
-use crate::event::{Banner, Plan, PlannedAction, PlannedStep, RolledBack, Summary};
-use crate::model::{Failure, Impact, ParityCounts, StepStatus};
+use baoctl_core::event::{Banner, Plan, PlannedAction, PlannedStep, RolledBack, Summary};
+use baoctl_core::model::{Failure, Impact, ParityCounts, StepStatus};
 
 /// Columns of a number, an impact and the blanks in the list of planned steps.
 const PLAN_COLUMNS: usize = 15;

@@ -3,8 +3,8 @@
 use super::line::{Line, Text};
 use super::summary::{Page, SCREEN};
 use super::theme::{Role, describe_impact};
-use crate::event::{Event, Plan, PlannedStep};
-use crate::model::{ActionStatus, CheckStatus, Impact, counted};
+use baoctl_core::event::{Event, Plan, PlannedStep};
+use baoctl_core::model::{ActionStatus, CheckStatus, Impact, counted};
 
 /// The steps of a dry run, with the actions that would change something.
 pub(super) struct PlannedChanges {
@@ -109,8 +109,8 @@ impl PlannedChanges {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{Finding, RESOLVE_HAZARD};
     use crate::ui::Theme;
+    use baoctl_core::model::{Finding, RESOLVE_HAZARD};
 
     #[test]
     fn last_screen_counts_the_hazards_among_the_warnings() {

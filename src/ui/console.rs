@@ -2,16 +2,15 @@
 
 use std::sync::{Arc, Mutex};
 
-use super::blocks;
 use super::line::{Line, write_lines};
 use super::output::Verbosity;
 use super::print::stderr_width;
 use super::render::Renderer;
 use super::screen::Screen;
 use super::sink::{Clock, Sink, format_time, lock};
-use super::stall;
 use super::theme::Theme;
-use crate::event::{Event, Observer};
+use super::{blocks, stall};
+use baoctl_core::event::{Event, Observer};
 
 /// Shows a run to people. Dropping it removes the moving lines.
 pub struct Console {

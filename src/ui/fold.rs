@@ -5,8 +5,8 @@ use super::live::show_heading;
 use super::screen::{LiveLine, Screen};
 use super::text::{clean_line, format_short_seconds, shorten};
 use super::theme::{Role, Theme};
-use crate::event::{Event, Level, Plan};
-use crate::model::Finding;
+use baoctl_core::event::{Event, Level, Plan};
+use baoctl_core::model::Finding;
 
 /// Decides which lines of a run a terminal shows.
 pub(super) struct Fold {

@@ -2,7 +2,7 @@
 
 use super::sink::{Clock, Sink};
 use super::text::escape_controls;
-use crate::event::{Event, Observer, TimedEvent};
+use baoctl_core::event::{Event, Observer, TimedEvent};
 
 /// Writes each event as `{"version":1,"time":"…","event":"…", …}` and flushes.
 pub struct Json {

@@ -6,7 +6,7 @@ use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use tokio_util::sync::CancellationToken;
 
 use super::Sink;
-use crate::event::Answer;
+use baoctl_core::event::Answer;
 
 /// The time between two looks at whether the question still stands.
 const PAUSE: Timespec = Timespec {

@@ -11,7 +11,7 @@ use super::sink::seconds_between;
 use super::stall::Stall;
 use super::text;
 use super::theme::{Role, Theme};
-use crate::model::Unit;
+use baoctl_core::model::Unit;
 
 const TICK: Duration = Duration::from_millis(100);
 /// A narrower terminal shows neither the rate nor the remaining time.

@@ -11,7 +11,7 @@ use super::print::stderr_width;
 use super::prompt::Prompt;
 use super::text::{clean_line, shorten};
 use super::theme::{Role, Theme};
-use crate::event::Answer;
+use baoctl_core::event::Answer;
 
 /// Columns before the text of a choice.
 const INDENT: usize = 4;

@@ -8,7 +8,7 @@ use console::Term;
 use super::console::Destination;
 use super::sink::{Clock, Sink};
 use super::{Console, Json, Prompt, Screen, Theme};
-use crate::event::{Event, Observer};
+use baoctl_core::event::{Event, Observer};
 
 /// Amount of output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use super::live::RunningAction;
 use super::{Screen, Theme, lock};
-use crate::model::{Meter, Unit};
+use baoctl_core::model::{Meter, Unit};
 
 /// A progress bar, removed when dropped. Without a terminal it shows nothing.
 pub struct Progress(Option<Mutex<RunningAction>>);

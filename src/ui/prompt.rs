@@ -17,7 +17,7 @@ use super::screen::Screen;
 use super::sink::Sink;
 use super::text;
 use super::theme::{Role, Theme, describe_impact};
-use crate::event::{Answer, ApprovedBy, Confirmation, Question};
+use baoctl_core::event::{Answer, ApprovedBy, Confirmation, Question};
 
 /// Wrong answers after which a question is declined.
 const MAX_ATTEMPTS: usize = 3;

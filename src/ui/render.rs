@@ -4,7 +4,6 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 
-use super::blocks;
 use super::changes::PlannedChanges;
 use super::fold::Fold;
 use super::line::{Line, Text};
@@ -13,11 +12,10 @@ use super::output::Verbosity;
 use super::screen::{LiveLine, Screen};
 use super::sink::{Clock, format_time};
 use super::summary::{Page, format_brief_summary};
-use super::text;
 use super::theme::{self, Role, Theme};
-use crate::event::{Event, Level, Plan, Summary, TASK};
-use crate::model::counted;
-use crate::model::{ActionStatus, CheckStatus, Finding, Mode, StepStatus};
+use super::{blocks, text};
+use baoctl_core::event::{Event, Level, Plan, Summary, TASK};
+use baoctl_core::model::{ActionStatus, CheckStatus, Finding, Mode, StepStatus, counted};
 
 /// Time after which a log says that an action has started. Most have ended by then.
 const A_WHILE: Duration = Duration::from_secs(2);

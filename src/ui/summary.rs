@@ -3,8 +3,8 @@
 use super::blocks::{format_rows, list_summary_rows};
 use super::line::{Line, Text};
 use super::theme::{Role, Theme};
-use crate::event::{ADVICE, KEPT, Summary, TASK};
-use crate::model::{Invocation, list_commands};
+use baoctl_core::event::{ADVICE, KEPT, Summary, TASK};
+use baoctl_core::model::{Invocation, list_commands};
 
 /// Lines of a screen, without that of the shell's prompt.
 pub(super) const SCREEN: usize = 23;

@@ -5,8 +5,8 @@ use std::fmt::Write;
 use indicatif::HumanCount;
 
 use super::Theme;
-use crate::event::OutageEstimate;
-use crate::model::Unit;
+use baoctl_core::event::OutageEstimate;
+use baoctl_core::model::Unit;
 
 /// Formats a duration: `7.2 s`, `1 min 35 s`, `2 h 05 min`.
 pub(crate) fn format_seconds(seconds: f64) -> String {

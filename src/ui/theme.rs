@@ -2,7 +2,7 @@
 
 use console::Style;
 
-use crate::model::{ActionStatus, CheckStatus, Impact, Mode, StepStatus};
+use baoctl_core::model::{ActionStatus, CheckStatus, Impact, Mode, StepStatus};
 
 /// Colours and characters that one stream can show.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

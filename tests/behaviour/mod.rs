@@ -4,10 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use baoctl::journal::{Armed, Journal};
-use baoctl::model::{SilentMeter, StorageKind};
-use baoctl::platform::{Error, Platform, RaftSwitch, SecretData, SecretName};
-use baoctl::storage::{DataSource, DigestList, ReadOptions, SourceState, create_manifest};
+use baoctl_core::journal::{Armed, Journal};
+use baoctl_core::model::{SilentMeter, StorageKind};
+use baoctl_platform::{Error, Platform, RaftSwitch, SecretData, SecretName};
+use baoctl_storage::{DataSource, DigestList, ReadOptions, SourceState, create_manifest};
 use secrecy::ExposeSecret;
 use uuid::Uuid;
 
@@ -135,7 +135,7 @@ async fn check_secrets(platform: &dyn Platform, armed: &Armed) {
 async fn check_scratch_server(platform: &dyn Platform, armed: &Armed) {
     for _ in 0..2 {
         let node = platform
-            .start_scratch(baoctl::platform::ScratchOptions::default(), armed)
+            .start_scratch(baoctl_platform::ScratchOptions::default(), armed)
             .await
             .unwrap()
             .node;

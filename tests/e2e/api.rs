@@ -30,7 +30,7 @@ pub fn runtime() -> &'static Runtime {
 pub fn pods(namespace: &str) -> kube::Api<Pod> {
     static CLIENT: OnceLock<kube::Client> = OnceLock::new();
     let connect = async {
-        baoctl::bao::install_crypto();
+        baoctl_bao::install_crypto();
         let file = Kubeconfig::read_from(&cluster().kubeconfig).unwrap();
         let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await;
         config.unwrap().try_into().unwrap()

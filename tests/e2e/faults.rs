@@ -157,7 +157,7 @@ pub fn full_run_finishes_without_its_terminal() -> Figures {
     let journal = release.work().join("journal.jsonl");
     let mut outage = None;
     wait_for("the end of the run", || {
-        let state = baoctl::journal::read(&journal).unwrap();
+        let state = baoctl_core::journal::read(&journal).unwrap();
         outage = state.outage_seconds();
         state.ended_at().is_some()
     });

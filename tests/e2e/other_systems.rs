@@ -1,7 +1,7 @@
 //! Argo CD and Velero by their real kinds. The tests write what their controllers would.
 
-use baoctl::platform::prelude::*;
-use baoctl::platform::{BackupSystem, JobState, SuspendedBy};
+use baoctl_platform::prelude::*;
+use baoctl_platform::{BackupSystem, JobState, SuspendedBy};
 use serde_json::{Value, json};
 
 use crate::api::runtime;

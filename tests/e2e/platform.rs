@@ -1,6 +1,6 @@
 //! The Kubernetes platform behaves like the scripted and the local one.
 
-use baoctl::platform::kubernetes::{Cluster, KubernetesPlatform, Options};
+use baoctl_kubernetes::{Cluster, KubernetesPlatform, Options};
 
 use crate::api::runtime;
 use crate::behaviour::check_platform;

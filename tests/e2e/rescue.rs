@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use baoctl::storage::SnapshotReader;
+use baoctl_storage::SnapshotReader;
 use serde_json::json;
 
 use crate::cluster::{cluster, expect_success, wait_for};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use baoctl::context::Timings;
+use baoctl_checks::context::Timings;
 use serde_json::Value;
 
 use crate::client::Client;
@@ -161,7 +161,7 @@ pub fn full_second_migration_with_hook_that_sleeps() -> Figures {
     let lose = ["rollback", "--lose-writes"];
     release.run(&release.with_consent(&lose)).expect(0);
     let gap = client.end_after_rollback();
-    let state = baoctl::journal::read(&release.work().join("journal.jsonl")).unwrap();
+    let state = baoctl_core::journal::read(&release.work().join("journal.jsonl")).unwrap();
     let timings: Timings = serde_json::from_value(state.fact("timings").unwrap().clone()).unwrap();
     println!(
         "    the rollback: {:.1} s, expected {:.1} s; {gap:.1} s for a client",

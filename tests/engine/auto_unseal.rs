@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baoctl::engine::{Error, RollbackOptions, RunOutcome};
-use baoctl::model::StorageKind;
+use baoctl_core::model::StorageKind;
+use baoctl_engine::{Error, RollbackOptions, RunOutcome};
 
 use crate::scripted::{
     Fault, Faults, Lab, ProcessEnd, crash_everywhere, in_virtual_time, run_schedules, undisturbed,

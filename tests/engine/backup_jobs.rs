@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use baoctl::context::{BackupJobs, Checks, Fact, VerifiedBackups};
-use baoctl::engine::{RollbackOptions, RunOutcome};
-use baoctl::model::{CheckStatus, Finding};
+use baoctl_checks::context::{BackupJobs, Checks, Fact, VerifiedBackups};
+use baoctl_core::model::{CheckStatus, Finding};
+use baoctl_engine::{RollbackOptions, RunOutcome};
 
 use crate::scenario::ONE;
 use crate::scripted::{Faults, Lab, ProcessEnd, in_virtual_time};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::scripted::{
     Consent, Fault, Faults, Lab, ProcessEnd, Shares, in_virtual_time, run_schedules,
 };
-use baoctl::engine::{Error, RollbackOptions, RunOutcome};
+use baoctl_engine::{Error, RollbackOptions, RunOutcome};
 
 const ONE: Shares = (1, 1);
 

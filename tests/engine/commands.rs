@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::scripted::{Consent, Fault, Faults, Lab, ProcessEnd, in_virtual_time, run_schedules};
-use baoctl::engine::{Error, RollbackOptions, RunOutcome};
-use baoctl::event::Confirmation;
-use baoctl::journal::{Journal, Record};
-use baoctl::runbook::EMBEDDED;
+use baoctl_actions::runbook::EMBEDDED;
+use baoctl_core::event::Confirmation;
+use baoctl_core::journal::{Journal, Record};
+use baoctl_engine::{Error, RollbackOptions, RunOutcome};
 
 /// The program of the tests. Its first argument selects an effect, which adds a line to a file.
 const PROGRAM: &str = r#"#!/bin/sh
@@ -536,7 +536,7 @@ fn failure_during_outage_waits_for_operator_and_then_rolls_back() {
         in_virtual_time(async {
             let ended = lab.process(&Arc::new(Faults::none())).await;
             let message = ended.message();
-            let asks = |it: &baoctl::event::Question| it.text.ends_with("Try again?");
+            let asks = |it: &baoctl_core::event::Question| it.text.ends_with("Try again?");
             assert!(lab.questions().iter().any(asks), "{message}");
             if program == fails_once {
                 assert!(ended.is_finished(), "{message}");

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use baoctl::journal::Record;
+use baoctl_core::journal::Record;
 
 use crate::scenario::{ONE, RESTORING, RUNBOOKS, Scenario, THREE_OF_FIVE, run_to_end};
 use crate::scripted::{

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use baoctl::engine::RollbackOptions;
-use baoctl::files::hash_file;
-use baoctl::storage::{Digest, DigestList};
+use baoctl_core::files::hash_file;
+use baoctl_engine::RollbackOptions;
+use baoctl_storage::{Digest, DigestList};
 
 use crate::scenario::{ONE, Scenario, run_to_end};
 use crate::scripted::data_dir::{self, Entries, MOUNTED, RAFT_TLS};

@@ -12,10 +12,10 @@ use crate::scripted::{
     Dice, Fault, Faults, Lab, ProcessEnd, Shares, in_virtual_time, run_schedules,
 };
 use async_trait::async_trait;
-use baoctl::engine::{Error, RollbackOptions, RunOutcome};
-use baoctl::journal::{self, JournalCopy, JournalCopyError, Record};
-use baoctl::model::Impact;
-use baoctl::runbook::Loaded;
+use baoctl_actions::runbook::Loaded;
+use baoctl_core::journal::{self, JournalCopy, JournalCopyError, Record};
+use baoctl_core::model::Impact;
+use baoctl_engine::{Error, RollbackOptions, RunOutcome};
 
 const RUNBOOKS: [&str; 4] = [
     "migrate-raft",

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baoctl::engine::RollbackOptions;
+use baoctl_engine::RollbackOptions;
 
 use crate::rollback::is_rolled_back;
 use crate::scripted::{

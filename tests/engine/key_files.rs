@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
-use baoctl::context::{KeyRequest, Request};
-use baoctl::engine::RollbackOptions;
+use baoctl_checks::context::{KeyRequest, Request};
+use baoctl_engine::RollbackOptions;
 
 use crate::rollback::is_rolled_back;
 use crate::scripted::{Fault, Faults, Lab, ProcessEnd, in_virtual_time};

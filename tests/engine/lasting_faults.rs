@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use baoctl::engine::{Error, RollbackOptions, RunOutcome};
+use baoctl_engine::{Error, RollbackOptions, RunOutcome};
 use tokio::time::{Instant, sleep};
 
 use crate::scenario::{ONE, RUNBOOKS, Scenario};

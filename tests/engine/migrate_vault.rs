@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use baoctl::engine::{Error, RollbackOptions, RunOutcome};
+use baoctl_engine::{Error, RollbackOptions, RunOutcome};
 
 use crate::scripted::{
     Fault, Faults, Lab, Mishap, ProcessEnd, crash_everywhere, in_virtual_time, run_schedules,
@@ -99,7 +99,7 @@ fn source_on_raft_that_runs_again_is_found_and_returned_to() {
             let reached = matches!(ended, ProcessEnd::Returned(Ok(RunOutcome::Reached(_))));
             assert!(reached, "{}", ended.message());
             lab.source().start("openbao-1").unwrap();
-            lab.range = baoctl::engine::StepRange::default();
+            lab.range = baoctl_engine::StepRange::default();
             let output = run_process(&lab).await.message();
             assert!(output.contains("openbao-1 runs again"), "{output}");
             lab.source().stop("openbao-1");

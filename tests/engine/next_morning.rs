@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use baoctl::journal::Record;
-use baoctl::platform::SecretName;
+use baoctl_core::journal::Record;
+use baoctl_platform::SecretName;
 use secrecy::ExposeSecret;
 
 use crate::scenario::{ONE, RUNBOOKS, Scenario, run_to_end};

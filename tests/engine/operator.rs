@@ -9,12 +9,12 @@ use crate::scripted::{
     Consent, Fault, Faults, Lab, Mishap, ProcessEnd, in_virtual_time, run_each_schedule,
     run_schedules,
 };
-use baoctl::action::ActionSpec;
-use baoctl::engine::{Error, RunOutcome};
-use baoctl::event::Confirmation;
-use baoctl::journal::Record;
-use baoctl::model::{Impact, StorageKind};
-use baoctl::runbook::Loaded;
+use baoctl_actions::action::ActionSpec;
+use baoctl_actions::runbook::Loaded;
+use baoctl_core::event::Confirmation;
+use baoctl_core::journal::Record;
+use baoctl_core::model::{Impact, StorageKind};
+use baoctl_engine::{Error, RunOutcome};
 
 #[test]
 fn first_signal_stops_after_running_action() {

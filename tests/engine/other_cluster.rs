@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use baoctl::engine::RollbackOptions;
-use baoctl::platform::SecretName;
+use baoctl_engine::RollbackOptions;
+use baoctl_platform::SecretName;
 
 use crate::scenario::{ONE, Scenario};
 use crate::scripted::{Faults, Lab, NEW_SECRET, data_dir, in_virtual_time, native};

@@ -7,9 +7,9 @@ use crate::next_morning::has_unseal_key;
 use crate::rollback::is_rolled_back;
 use crate::scenario::{ONE, RESTORING, Scenario, run_to_end};
 use crate::scripted::{Fault, Faults, KeySet, Lab, Mishap, ProcessEnd, data_dir, in_virtual_time};
-use baoctl::engine::RollbackOptions;
-use baoctl::journal::Record;
-use baoctl::model::StorageKind;
+use baoctl_core::journal::Record;
+use baoctl_core::model::StorageKind;
+use baoctl_engine::RollbackOptions;
 
 /// Crashes at a point, applies a change, and returns the message of the next process.
 fn change_while_stopped(scenario: Scenario, point: &str, act: impl FnOnce(&Lab)) -> (Lab, String) {

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use baoctl::context::SnapshotSource;
-use baoctl::engine::RollbackOptions;
+use baoctl_checks::context::SnapshotSource;
+use baoctl_engine::RollbackOptions;
 
 use crate::repair::{LAST, check_repaired, finish};
 use crate::scripted::{Fault, Faults, Lab, MEMBERS, in_virtual_time, native, run_schedules};
@@ -17,7 +17,7 @@ fn serving() -> Lab {
     lab.world().ports_opened_by = Some(uuid::Uuid::nil());
     lab.world().write_to_cluster(LAST);
     // Each scripted snapshot has this index.
-    let index = baoctl::storage::snapshot::Meta::converted(0).index;
+    let index = baoctl_storage::snapshot::Meta::converted(0).index;
     for group in lab.world().groups.values_mut() {
         group.index_base = index;
     }
@@ -85,7 +85,7 @@ fn overwrite_resumes_after_crash_at_any_point() {
             check_data(&lab, [DELETED, LAST]);
             let kept = lab.state().fact("given-up-files").unwrap()[0].clone();
             let (kept, mut has_last) = (
-                baoctl::storage::SnapshotReader::open(kept.as_str().unwrap().as_ref()),
+                baoctl_storage::SnapshotReader::open(kept.as_str().unwrap().as_ref()),
                 false,
             );
             let read = kept.unwrap().for_each(|key, _| {

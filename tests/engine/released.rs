@@ -5,7 +5,7 @@ mod fixtures;
 
 use std::sync::Arc;
 
-use baoctl::engine::RollbackOptions;
+use baoctl_engine::RollbackOptions;
 
 use crate::scenario::run_to_end;
 use crate::scripted::{Faults, Lab, in_virtual_time};

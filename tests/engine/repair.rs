@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baoctl::engine::{RollbackOptions, RunOutcome};
-use baoctl::event::Confirmation;
+use baoctl_core::event::Confirmation;
+use baoctl_engine::{RollbackOptions, RunOutcome};
 
 use crate::scripted::{Fault, Faults, Lab, MEMBERS, ProcessEnd, in_virtual_time, run_schedules};
 

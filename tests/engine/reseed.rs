@@ -6,9 +6,9 @@ use crate::scenario::ONE;
 use crate::scripted::{
     Consent, Fault, Faults, KeySet, Lab, ProcessEnd, in_virtual_time, run_schedules,
 };
-use baoctl::engine::{Error, RollbackOptions, RunOutcome};
-use baoctl::event::Confirmation;
-use baoctl::platform::SecretName;
+use baoctl_core::event::Confirmation;
+use baoctl_engine::{Error, RollbackOptions, RunOutcome};
+use baoctl_platform::SecretName;
 use secrecy::ExposeSecret;
 
 const ASK: &str = "create the new cluster without the source's data";

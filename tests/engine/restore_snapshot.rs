@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use baoctl::engine::{Error, RollbackOptions, RunOutcome, StepRange};
-use baoctl::model::StorageKind;
+use baoctl_core::model::StorageKind;
+use baoctl_engine::{Error, RollbackOptions, RunOutcome, StepRange};
 
 use crate::scripted::{
     Consent, Fault, Faults, Lab, Mishap, ProcessEnd, RaftFiles, crash_everywhere, in_virtual_time,

@@ -6,8 +6,8 @@ use crate::scenario::Scenario;
 use crate::scripted::{
     Fault, Faults, Lab, ProcessEnd, Server, Shares, in_virtual_time, run_schedules,
 };
-use baoctl::engine::{Error, RollbackOptions, RunOutcome};
-use baoctl::journal::{Mark, Record};
+use baoctl_core::journal::{Mark, Record};
+use baoctl_engine::{Error, RollbackOptions, RunOutcome};
 
 const RUNBOOKS: [&str; 4] = [
     "migrate-raft",

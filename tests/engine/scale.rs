@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baoctl::engine::{RollbackOptions, RunOutcome};
+use baoctl_engine::{RollbackOptions, RunOutcome};
 
 use crate::scripted::{Fault, Faults, Lab, ProcessEnd, in_virtual_time, run_schedules};
 

@@ -1,6 +1,6 @@
 //! `baoctl backup --schedule`, and the schedule at the end of other runs.
 
-use baoctl::engine::RollbackOptions;
+use baoctl_engine::RollbackOptions;
 use serde_json::json;
 
 use crate::overwrite::crash_everywhere;

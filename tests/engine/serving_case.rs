@@ -6,9 +6,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baoctl::context::{KeyRequest, Request};
-use baoctl::engine::{Error, RollbackOptions};
-use baoctl::platform::NewSeal;
+use baoctl_checks::context::{KeyRequest, Request};
+use baoctl_engine::{Error, RollbackOptions};
+use baoctl_platform::NewSeal;
 
 use crate::rollback::is_rolled_back;
 use crate::scenario::ONE;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use baoctl::engine::RollbackOptions;
+use baoctl_engine::RollbackOptions;
 
 use crate::scenario::THREE_OF_FIVE;
 use crate::scripted::{Faults, in_virtual_time};

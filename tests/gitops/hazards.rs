@@ -28,7 +28,7 @@ fn hook_that_initialises_is_named_with_its_keys_and_in_the_pull_request() {
     assert_hazards(&repository, &[hook, "do not unseal the others"]);
     let said = String::from_utf8(repository.land(&["--dry-run"]).stderr).unwrap();
     assert!(said.lines().last().unwrap().contains("2 open hazards"));
-    let release = baoctl::gitops::Release {
+    let release = baoctl_gitops::Release {
         name: "openbao".to_owned(),
         namespace: "vault".to_owned(),
         replicas: 3,
@@ -37,8 +37,8 @@ fn hook_that_initialises_is_named_with_its_keys_and_in_the_pull_request() {
         cluster: None,
         context: String::new(),
     };
-    let change = baoctl::gitops::prepare(&repository.root(), &release, false).unwrap();
-    let message = baoctl::gitops::Branch::new(&release, &change, false, None).message;
+    let change = baoctl_gitops::prepare(&repository.root(), &release, false).unwrap();
+    let message = baoctl_gitops::Branch::new(&release, &change, false, None).message;
     assert!(
         message.contains(&format!("Open hazards:\n\n- {hook}")),
         "{message}"

@@ -19,7 +19,7 @@ mod tools;
 #[path = "owners/vault.rs"]
 mod vault;
 
-use baoctl::gitops::{Branch, Release, prepare};
+use baoctl_gitops::{Branch, Release, prepare};
 
 use super::Repository;
 use super::installers::CHART;

@@ -265,7 +265,7 @@ fn full_sealed_machines_are_unsealed_without_a_run_and_an_old_configuration_is_r
 
 /// Sends the share to each empty machine 50 times a second, until the result is dropped.
 fn repeat_share(machines: &Machines) -> Runtime {
-    baoctl::bao::install_crypto();
+    baoctl_bao::install_crypto();
     let keys: Value = machines.machines[0]
         .shell("cat /root/keys.json")
         .parse()

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use baoctl::model::SilentMeter;
-use baoctl::storage::{DataCopy, ReadOptions, SourceState, data_dir};
+use baoctl_core::model::SilentMeter;
+use baoctl_storage::{DataCopy, ReadOptions, SourceState, data_dir};
 use proptest::prelude::*;
 
 use crate::{expect, with_data};
@@ -141,7 +141,7 @@ fn copy_that_cannot_be_read_is_refused_with_its_cause() {
     );
 }
 
-fn read(path: &Path) -> Option<baoctl::storage::DigestList> {
+fn read(path: &Path) -> Option<baoctl_storage::DigestList> {
     let copy = DataCopy::open(path, path.parent()?).ok()?;
     let options = ReadOptions::new(SourceState::Sealed);
     Some(

@@ -1,7 +1,7 @@
 //! The forms of unseal keys.
 
-use baoctl::bao::Keys;
-use baoctl::storage::shamir::split_secret;
+use baoctl_bao::Keys;
+use baoctl_storage::shamir::split_secret;
 use proptest::prelude::*;
 use secrecy::ExposeSecret;
 
@@ -113,14 +113,14 @@ fn bad_share_is_named_by_its_number() {
     // Five points of a polynomial that three determine.
     let three = split_secret(&[7; 32], 3).unwrap();
     let at = |x: u8| {
-        let shift = |share: &baoctl::storage::shamir::Secret| {
+        let shift = |share: &baoctl_storage::shamir::Secret| {
             let mut share = share.clone();
             share[32] ^= x;
             share
         };
         let shifted: Vec<_> = three.iter().map(shift).collect();
         [
-            &baoctl::storage::shamir::combine_shares(&shifted).unwrap()[..],
+            &baoctl_storage::shamir::combine_shares(&shifted).unwrap()[..],
             &[x],
         ]
         .concat()

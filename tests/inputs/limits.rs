@@ -50,8 +50,8 @@ fn oversized_input_is_refused_with_its_name_and_the_limit() {
 #[test]
 fn every_page_that_a_message_names_is_in_the_program() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
-    // The manual pages escape hyphens, and are made of `src`.
-    let script = r"for page in $(grep -rhoP --exclude-dir=man 'baoctl docs \K[a-z-]+' src docs README.md | sort -u); do
+    // The manual pages escape hyphens, and are made of the sources.
+    let script = r"for page in $(grep -rhoP --exclude-dir=man 'baoctl docs \K[a-z-]+' src crates docs README.md | sort -u); do
                        baoctl docs $page | wc -c
                    done";
     let sizes = expect(root, script, 0, &[]);
@@ -62,7 +62,7 @@ fn every_page_that_a_message_names_is_in_the_program() {
     // An installed program has no checkout.
     expect(
         root,
-        r"grep -rnP '^(?!\s*//)(?!.*(include_str|CARGO_MANIFEST|clusters/)).*(docs/|make bao)' src",
+        r"grep -rnP '^(?!\s*//)(?!.*(include_str|CARGO_MANIFEST|clusters/)).*(docs/|make bao)' src crates",
         1,
         &[],
     );
@@ -74,7 +74,7 @@ proptest::proptest! {
         let whole = include_str!("../../docs/examples/nightly.yaml");
         let at = at.index(whole.len());
         let text = format!("{}{edit}{}", &whole[..at], &whole[at + 1..]);
-        if let Err(error) = baoctl::runbook::Loaded::parse(&text, "own.yaml", None) {
+        if let Err(error) = baoctl_actions::runbook::Loaded::parse(&text, "own.yaml", None) {
             assert!(error.to_string().contains("own.yaml"), "{error}");
         }
     }

@@ -46,7 +46,7 @@ fn with_data() -> tempfile::TempDir {
     ] {
         let path = directory.path().join("data").join(file);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-        std::fs::write(path, baoctl::storage::data_dir::encode(file.as_bytes())).unwrap();
+        std::fs::write(path, baoctl_storage::data_dir::encode(file.as_bytes())).unwrap();
     }
     directory
 }

@@ -3,8 +3,8 @@
 use std::fs;
 
 use crate::common::{directory, header, result};
-use baoctl::journal::{self, Error, Journal, Mark, Record};
-use baoctl::model::ActionStatus;
+use baoctl_core::journal::{self, Error, Journal, Mark, Record};
+use baoctl_core::model::ActionStatus;
 
 #[test]
 fn journal_reads_back_unchanged() {

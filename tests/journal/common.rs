@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use baoctl::journal::{ActionId, FORMAT, Header, Mark, Record, RunbookText};
-use baoctl::model::{ActionStatus, Failure, Mode, Target};
+use baoctl_core::journal::{ActionId, FORMAT, Header, Mark, Record, RunbookText};
+use baoctl_core::model::{ActionStatus, Failure, Mode, Target};
 use serde_json::json;
 
 pub fn header() -> Header {

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::common::{all_kinds, directory, header};
-use baoctl::journal::{self, Error, Journal, Record};
+use baoctl_core::journal::{self, Error, Journal, Record};
 
 fn write(path: &Path, records: Vec<Record>) -> Vec<u8> {
     let mut records = records.into_iter();

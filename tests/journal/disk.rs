@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::common::header;
-use baoctl::journal::{self, Error, Journal, Record};
+use baoctl_core::journal::{self, Error, Journal, Record};
 
 /// A small file system of its own, where the user may mount one.
 struct Small<'a>(&'a Path);

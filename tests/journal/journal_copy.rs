@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
 use crate::common::{all_kinds, directory, header};
-use baoctl::journal::{self, Error, Journal, Record, parse_copy, restore_from_copy};
+use baoctl_core::journal::{self, Error, Journal, Record, parse_copy, restore_from_copy};
 
 /// Returns the bytes of a journal with a record of every kind.
 fn whole() -> Vec<u8> {

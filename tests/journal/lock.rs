@@ -4,7 +4,7 @@ use std::fs;
 use std::sync::Barrier;
 
 use crate::common::{directory, header};
-use baoctl::journal::{Error, Holder, Journal, is_locked};
+use baoctl_core::journal::{Error, Holder, Journal, is_locked};
 
 /// Half of the races are for a new journal, half for one that is there.
 #[test]

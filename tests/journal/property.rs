@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use crate::common::{directory, header};
-use baoctl::journal::{self, ActionId, Error, Journal, Mark, Record, RunbookText};
-use baoctl::model::ActionStatus;
+use baoctl_core::journal::{self, ActionId, Error, Journal, Mark, Record, RunbookText};
+use baoctl_core::model::ActionStatus;
 use proptest::prelude::*;
 use serde_json::Value;
 
@@ -124,7 +124,7 @@ proptest! {
         for (name, fact) in facts {
             // A fact that was read before an action holds as long as its intent is open.
             let action = live.action(&fact.from.0, fact.from.1);
-            let holds = action.is_some_and(baoctl::journal::ActionState::has_started);
+            let holds = action.is_some_and(baoctl_core::journal::ActionState::has_started);
             prop_assert!(holds, "{} outlived its action", name);
         }
         let seconds: f64 = live.outage_parts().iter().map(|part| part.1).sum();

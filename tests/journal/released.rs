@@ -3,8 +3,8 @@
 #[path = "../released/mod.rs"]
 mod fixtures;
 
-use baoctl::files::hash_file;
 use baoctl::report::format_report;
+use baoctl_core::files::hash_file;
 
 const RUNS: &[&str] = &[
     "565e4f8/migrate-raft",
@@ -118,8 +118,8 @@ fn golden_journal_with_the_earlier_names_reads_back() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("journal.jsonl");
     std::fs::write(&path, fixtures::read_file("565e4f8/journal-v1.jsonl")).unwrap();
-    assert_eq!(baoctl::journal::records(&path).unwrap().len(), 14);
-    let state = baoctl::journal::read(&path).unwrap();
+    assert_eq!(baoctl_core::journal::records(&path).unwrap().len(), 14);
+    let state = baoctl_core::journal::read(&path).unwrap();
     assert!(state.ended_at().is_some() && state.is_confirmed("apply", "type n"));
 }
 

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use baoctl::bao::{Health, Node};
-use baoctl::platform::SecretName;
+use baoctl_bao::{Health, Node};
+use baoctl_platform::SecretName;
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 
@@ -329,7 +329,7 @@ fn full_single_voter_is_scaled_and_its_snapshot_restored() {
 
     let (snapshot, token) = (target.path("nightly.snap"), target.token().into());
     let leader = target.node(&target.leader());
-    wait(leader.save_snapshot(&token, &snapshot, &baoctl::model::SilentMeter)).unwrap();
+    wait(leader.save_snapshot(&token, &snapshot, &baoctl_core::model::SilentMeter)).unwrap();
     let empty = seal.source();
     kill(&empty, FIRST);
     fs::remove_dir_all(empty.work().join("nodes/openbao-0/data")).unwrap();

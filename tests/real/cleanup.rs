@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::target::{TestTarget, WORD, files, wait};
-use baoctl::platform::prelude::*;
+use baoctl_platform::prelude::*;
 
 const CLEANUP: [&str; 5] = ["cleanup", "--grace", "0s", "--confirm-outage", WORD];
 

@@ -6,9 +6,9 @@ use std::io::Cursor;
 use std::path::Path;
 use std::process::Command;
 
-use baoctl::model::SilentMeter;
-use baoctl::storage::{
-    self, ConvertOptions, DataSource, ReadOptions, SnapshotReader, SourceState, StoreVoter,
+use baoctl_core::model::SilentMeter;
+use baoctl_storage::{
+    ConvertOptions, DataSource, ReadOptions, SnapshotReader, SourceState, StoreVoter,
 };
 use serde_json::{Value, json};
 
@@ -39,20 +39,27 @@ fn passes_check_of_bbolt(store: &Path) -> bool {
 fn write_store(entries: &Entries, directory: &Path) -> std::path::PathBuf {
     let mut tar = tar::Builder::new(Vec::new());
     for (key, value) in entries {
-        let (mut header, file) = (tar::Header::new_gnu(), storage::data_dir::encode(value));
+        let (mut header, file) = (
+            tar::Header::new_gnu(),
+            baoctl_storage::data_dir::encode(value),
+        );
         header.set_size(file.len() as u64);
-        tar.append_data(&mut header, storage::key::key_to_path(key).unwrap(), &*file)
-            .unwrap();
+        tar.append_data(
+            &mut header,
+            baoctl_storage::key::key_to_path(key).unwrap(),
+            &*file,
+        )
+        .unwrap();
     }
     let (snapshot, store) = (directory.join("in.snap"), directory.join("vault.db"));
     let source = DataSource::Tar(Box::new(Cursor::new(tar.into_inner().unwrap())));
     let options = ConvertOptions::new(ReadOptions::new(SourceState::Sealed), directory);
-    storage::convert_data(source, &snapshot, &options, &SilentMeter).unwrap();
+    baoctl_storage::convert_data(source, &snapshot, &options, &SilentMeter).unwrap();
     let voter = StoreVoter {
         id: "one".to_owned(),
         address: "https://one:8201".to_owned(),
     };
-    storage::write_store(&snapshot, &voter, &store).unwrap();
+    baoctl_storage::write_store(&snapshot, &voter, &store).unwrap();
     store
 }
 
@@ -81,7 +88,7 @@ fn written_store_of_any_shape_passes_the_check_of_bbolt_and_has_its_entries() {
         assert!(passes_check_of_bbolt(&store), "{count} of {size}");
 
         let (back, mut found) = (directory.path().join("out.snap"), Entries::new());
-        let saved = storage::save_store(&store, &back).unwrap().unwrap();
+        let saved = baoctl_storage::save_store(&store, &back).unwrap().unwrap();
         assert_eq!(saved.members, ["one"]);
         let mut reader = SnapshotReader::open(&back).unwrap();
         while let Some((key, value)) = reader.next_entry().unwrap() {

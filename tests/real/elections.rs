@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use baoctl::bao::{Health, Node};
-use baoctl::platform::prelude::*;
+use baoctl_bao::{Health, Node};
+use baoctl_platform::prelude::*;
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -63,9 +63,7 @@ fn full_run_finishes_with_a_paused_leader_in_each_step() {
     run.until_action("unseal", "await-voters");
     run.signal(STOP);
     soon("three voters", || {
-        let keys = target
-            .keys(baoctl::platform::SecretName::Temporary)
-            .unwrap();
+        let keys = target.keys(baoctl_platform::SecretName::Temporary).unwrap();
         let found = wait(
             target
                 .node(&target.leader())

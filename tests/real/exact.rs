@@ -4,8 +4,8 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use baoctl::platform::prelude::*;
-use baoctl::storage::key::path_to_key;
+use baoctl_platform::prelude::*;
+use baoctl_storage::key::path_to_key;
 use proptest::prelude::any;
 use proptest::sample::select;
 use proptest::test_runner::{Config, RngSeed, TestRunner};

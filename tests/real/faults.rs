@@ -4,7 +4,7 @@
 use std::net::TcpListener;
 
 use crate::target::{CommandOutput, MIGRATE, RESUME, TestTarget, assert_whole, baoctl, wait};
-use baoctl::bao::{Health, Node};
+use baoctl_bao::{Health, Node};
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 
@@ -44,7 +44,7 @@ fn wrong_unseal_key_stops_the_migration_before_the_outage() {
 }
 
 fn run_of(target: &TestTarget) -> String {
-    let state = baoctl::journal::read(&target.journal()).unwrap();
+    let state = baoctl_core::journal::read(&target.journal()).unwrap();
     state.header().unwrap().run.to_string()
 }
 
@@ -333,7 +333,7 @@ fn migration_without_terminal_and_flags_stops_at_the_first_question() {
 #[test]
 fn keys_are_read_from_a_command_or_a_file_descriptor() {
     let target = TestTarget::with_source(&["--entries", "20", "--shares", "3", "--threshold", "2"]);
-    let keys = target.keys(baoctl::platform::SecretName::Unseal).unwrap();
+    let keys = target.keys(baoctl_platform::SecretName::Unseal).unwrap();
     let shares: Vec<&str> = keys
         .shares
         .iter()

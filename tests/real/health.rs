@@ -1,6 +1,6 @@
 //! `baoctl check` on a cluster on Raft.
 
-use baoctl::platform::prelude::*;
+use baoctl_platform::prelude::*;
 use serde_json::{Value, json};
 
 use crate::behaviour::armed;

@@ -2,9 +2,9 @@
 
 use std::process::Command;
 
-use baoctl::model::StorageKind;
-use baoctl::platform::SecretName;
-use baoctl::platform::local::find_bao;
+use baoctl_core::model::StorageKind;
+use baoctl_machine::local::find_bao;
+use baoctl_platform::SecretName;
 use secrecy::ExposeSecret;
 use serde_json::json;
 

@@ -3,7 +3,7 @@
 use std::net::TcpListener;
 use std::path::Path;
 
-use baoctl::bao::{Health, Node};
+use baoctl_bao::{Health, Node};
 use portable_pty::CommandBuilder;
 use serde_json::{Value, json};
 

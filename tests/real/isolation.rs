@@ -8,10 +8,10 @@ use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use baoctl::bao::{AuditDevice, Node};
-use baoctl::model::SilentMeter;
-use baoctl::platform::SecretName;
-use baoctl::platform::local::{CreateOptions, LocalPlatform, SampleOptions, make_source};
+use baoctl_bao::{AuditDevice, Node};
+use baoctl_core::model::SilentMeter;
+use baoctl_machine::local::{CreateOptions, LocalPlatform, SampleOptions, make_source};
+use baoctl_platform::SecretName;
 use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};

@@ -9,14 +9,14 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use crate::behaviour::armed;
 use crate::work::{Work, bao, pid_of};
-use baoctl::bao::{Health, Node};
-use baoctl::model::{SilentMeter, StorageKind};
-use baoctl::platform::local::{
+use baoctl_bao::{Health, Node};
+use baoctl_core::model::{SilentMeter, StorageKind};
+use baoctl_machine::local::{
     CreateOptions, LocalPlatform, SampleOptions, find_bao, make_source, verify,
 };
-use baoctl::platform::prelude::*;
-use baoctl::platform::{Error, RaftSwitch, SecretData, SecretName};
-use baoctl::storage::SourceState;
+use baoctl_platform::prelude::*;
+use baoctl_platform::{Error, RaftSwitch, SecretData, SecretName};
+use baoctl_storage::SourceState;
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 use secrecy::ExposeSecret;
 
@@ -589,7 +589,7 @@ async fn scratch_node_starts_empty_and_is_removed_completely() {
     let work = Work::new();
     let node = work
         .platform
-        .start_scratch(baoctl::platform::ScratchOptions::default(), &armed())
+        .start_scratch(baoctl_platform::ScratchOptions::default(), &armed())
         .await
         .unwrap()
         .node;
@@ -603,7 +603,7 @@ async fn scratch_node_starts_empty_and_is_removed_completely() {
     // As after a crash, which leaves the first node.
     let opened = LocalPlatform::open(work.platform.work_dir()).unwrap();
     let node = opened
-        .start_scratch(baoctl::platform::ScratchOptions::default(), &armed())
+        .start_scratch(baoctl_platform::ScratchOptions::default(), &armed())
         .await
         .unwrap()
         .node;

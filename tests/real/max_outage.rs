@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use crate::target::{MIGRATE, RESUME, SIGKILL, TestTarget, WORD, assert_compared, files, wait};
-use baoctl::bao::{Health, Node};
-use baoctl::platform::prelude::*;
+use baoctl_bao::{Health, Node};
+use baoctl_platform::prelude::*;
 
 const SIGSTOP: i32 = 19;
 

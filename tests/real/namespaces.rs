@@ -6,9 +6,9 @@ use crate::behaviour::armed;
 use crate::target::{
     MIGRATE, ROLLBACK, SIGKILL, TestTarget, assert_back, assert_compared, assert_whole, soon, wait,
 };
-use baoctl::bao::{Health, Node};
-use baoctl::platform::SecretName;
-use baoctl::platform::prelude::*;
+use baoctl_bao::{Health, Node};
+use baoctl_platform::SecretName;
+use baoctl_platform::prelude::*;
 use serde_json::Value;
 
 const REHEARSE: [&str; 6] = [
@@ -22,7 +22,7 @@ const REHEARSE: [&str; 6] = [
 
 /// Returns the last record of this kind about `move-namespaces`.
 fn recorded(target: &TestTarget, sort: &str) -> Value {
-    let records = baoctl::journal::records(&target.journal()).unwrap();
+    let records = baoctl_core::journal::records(&target.journal()).unwrap();
     let records = records.into_iter().rev();
     let mut values = records.map(|(_, record)| serde_json::to_value(record).unwrap());
     values

@@ -6,8 +6,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use baoctl::journal::{self, Journal, Record};
-use baoctl::platform::SecretName;
+use baoctl_core::journal::{self, Journal, Record};
+use baoctl_platform::SecretName;
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 

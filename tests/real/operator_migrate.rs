@@ -5,10 +5,11 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use crate::target::{MIGRATE, SIGKILL, TestTarget, assert_whole, soon, wait};
-use baoctl::bao::{Health, Node};
-use baoctl::model::StorageKind;
-use baoctl::platform::prelude::*;
-use baoctl::platform::{SecretName, local::find_bao};
+use baoctl_bao::{Health, Node};
+use baoctl_core::model::StorageKind;
+use baoctl_machine::local::find_bao;
+use baoctl_platform::SecretName;
+use baoctl_platform::prelude::*;
 use rustix::process::{Pid, Signal, kill_process};
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};

@@ -10,10 +10,11 @@ use crate::target::{
     MIGRATE, RESUME, ROLLBACK, Running, SIGKILL, TestTarget, WORD, assert_back, assert_compared,
     files, soon, wait,
 };
-use baoctl::model::{SilentMeter, StorageKind};
-use baoctl::platform::prelude::*;
-use baoctl::platform::{PEBBLEDB_LOCK, SecretName, local::find_bao};
-use baoctl::storage::{DigestList, DigestSource, SourceState};
+use baoctl_core::model::{SilentMeter, StorageKind};
+use baoctl_machine::local::find_bao;
+use baoctl_platform::prelude::*;
+use baoctl_platform::{PEBBLEDB_LOCK, SecretName};
+use baoctl_storage::{DigestList, DigestSource, SourceState};
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 

@@ -11,9 +11,9 @@ use crate::exact::call;
 use crate::target::{MIGRATE, TestTarget, plain_client, wait};
 use crate::work;
 
-const RULE: &str = include_str!("../../src/platform/list_expired.sh");
-const SAVE: &str = include_str!("../../src/platform/save_snapshot.sh");
-const PRUNE_S3: &str = include_str!("../../src/platform/kubernetes/automation/prune_s3.sh");
+const RULE: &str = include_str!("../../crates/platform/src/list_expired.sh");
+const SAVE: &str = include_str!("../../crates/platform/src/save_snapshot.sh");
+const PRUNE_S3: &str = include_str!("../../crates/kubernetes/src/automation/prune_s3.sh");
 const CACHE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/.cache");
 
 fn list_files(directory: &Path) -> Vec<String> {
@@ -47,7 +47,7 @@ fn job_and_backup_without_shares_keep_the_first_of_a_month_and_the_last_verified
     target.run(&[&MIGRATE[..], &direct].concat()).expect_code(0);
 
     let (saved, keys) = (target.path("saved"), target.path("token.json"));
-    let one_share = target.keys(baoctl::platform::SecretName::Unseal).unwrap();
+    let one_share = target.keys(baoctl_platform::SecretName::Unseal).unwrap();
     let share = secrecy::ExposeSecret::expose_secret(&one_share.shares[0]);
     let too_few = json!({"unseal_keys_b64": [share], "root_token": target.token()});
     fs::write(&keys, too_few.to_string()).unwrap();

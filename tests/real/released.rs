@@ -8,10 +8,10 @@ mod rolling;
 
 use std::fs::{self, File};
 
-use baoctl::bao::Node;
-use baoctl::context::Keys;
-use baoctl::platform::SecretName;
-use baoctl::platform::prelude::*;
+use baoctl_bao::Node;
+use baoctl_checks::context::Keys;
+use baoctl_platform::SecretName;
+use baoctl_platform::prelude::*;
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 

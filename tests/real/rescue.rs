@@ -4,9 +4,9 @@ mod damaged_source;
 
 use std::fs;
 
-use baoctl::bao::Node;
-use baoctl::platform::SecretName;
-use baoctl::platform::prelude::*;
+use baoctl_bao::Node;
+use baoctl_platform::SecretName;
+use baoctl_platform::prelude::*;
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 
@@ -195,7 +195,7 @@ fn full_data_is_rescued_although_another_cluster_serves_and_its_secrets_are_save
     for member in target.platform().members() {
         target.assert_data(&member);
     }
-    let state = baoctl::journal::read(&target.journal()).unwrap();
+    let state = baoctl_core::journal::read(&target.journal()).unwrap();
     let saved = state.fact("stopped-cluster").unwrap()["snapshot"].clone();
     let keys = target.keys(SecretName::Stash).unwrap();
     let shares: Vec<&str> = keys

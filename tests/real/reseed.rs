@@ -5,12 +5,13 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use crate::target::{MIGRATE, ROLLBACK, TestTarget, WORD, files, wait};
-use baoctl::bao::{Health, Node};
-use baoctl::context::Keys;
-use baoctl::model::SilentMeter;
-use baoctl::platform::prelude::*;
-use baoctl::platform::{SecretName, local::Sample};
-use baoctl::storage::{SnapshotReader, verify};
+use baoctl_bao::{Health, Node};
+use baoctl_checks::context::Keys;
+use baoctl_core::model::SilentMeter;
+use baoctl_machine::local::Sample;
+use baoctl_platform::SecretName;
+use baoctl_platform::prelude::*;
+use baoctl_storage::{SnapshotReader, verify};
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 

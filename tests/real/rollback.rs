@@ -6,10 +6,10 @@ use std::time::Duration;
 use crate::target::{
     MIGRATE, RESUME, ROLLBACK, TestTarget, assert_back, assert_compared, baoctl, wait,
 };
-use baoctl::action::{ActionSpec, Key};
-use baoctl::platform::prelude::*;
-use baoctl::platform::{SecretName, UNSEAL_KEY};
-use baoctl::runbook::Loaded;
+use baoctl_actions::action::{ActionSpec, Key};
+use baoctl_actions::runbook::Loaded;
+use baoctl_platform::prelude::*;
+use baoctl_platform::{SecretName, UNSEAL_KEY};
 use secrecy::ExposeSecret;
 
 /// Migrates up to each step, rolls back, and migrates again. The data stays the same.

@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use baoctl::bao::{Health, Node};
-use baoctl::model::StorageKind;
-use baoctl::platform::local::find_bao;
+use baoctl_bao::{Health, Node};
+use baoctl_core::model::StorageKind;
+use baoctl_machine::local::find_bao;
 
 use crate::target::{
     TestTarget, assert_compared_on, assert_read_back, assert_whole, signal, soon, wait,

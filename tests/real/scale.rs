@@ -1,7 +1,7 @@
 //! One voter becomes three, and three become one again, while clients are served.
 
-use baoctl::bao::{Health, Node};
-use baoctl::platform::Servers;
+use baoctl_bao::{Health, Node};
+use baoctl_platform::Servers;
 use serde_json::{Value, json};
 
 use crate::behaviour::armed;

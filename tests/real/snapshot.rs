@@ -4,10 +4,10 @@ use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 
-use baoctl::bao::Node;
-use baoctl::model::SilentMeter;
-use baoctl::platform::SecretName;
-use baoctl::platform::prelude::*;
+use baoctl_bao::Node;
+use baoctl_core::model::SilentMeter;
+use baoctl_platform::SecretName;
+use baoctl_platform::prelude::*;
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
@@ -63,9 +63,9 @@ pub fn write_altered(from: &Path, to: &Path, key: &str) {
 }
 
 fn write_edited(from: &Path, to: &Path, key: &str, edit: fn(Vec<u8>) -> Option<Vec<u8>>) {
-    use baoctl::storage::data_dir::encode;
-    use baoctl::storage::key::key_to_path;
-    use baoctl::storage::{
+    use baoctl_storage::data_dir::encode;
+    use baoctl_storage::key::key_to_path;
+    use baoctl_storage::{
         ConvertOptions, DataSource, ReadOptions, SnapshotReader, SourceState, convert_data,
     };
     let data = tempfile::tempdir().unwrap();

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
-use baoctl::bao::{Health, HttpNode, Node};
-use baoctl::context::Keys;
-use baoctl::model::StorageKind;
-use baoctl::platform::SecretName;
-use baoctl::platform::local::{LocalPlatform, SampleData, find_bao, verify};
-use baoctl::platform::prelude::*;
+use baoctl_bao::{Health, HttpNode, Node};
+use baoctl_checks::context::Keys;
+use baoctl_core::model::StorageKind;
+use baoctl_machine::local::{LocalPlatform, SampleData, find_bao, verify};
+use baoctl_platform::SecretName;
+use baoctl_platform::prelude::*;
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 
@@ -78,7 +78,7 @@ impl TestTarget {
         let mut args = MIGRATE.to_vec();
         args.extend(["--json", "--runbook", runbook, "--until", step]);
         let output = self.run(&args);
-        let is_down = baoctl::journal::read(&self.journal())
+        let is_down = baoctl_core::journal::read(&self.journal())
             .unwrap()
             .is_in_outage();
         output.expect_code(if is_down { 9 } else { 0 });
@@ -499,7 +499,7 @@ pub fn assert_back(target: &TestTarget) {
 
 /// Creates a client without the system's certificates: reading them takes longer than any call.
 pub fn plain_client() -> reqwest::Client {
-    baoctl::bao::install_crypto();
+    baoctl_bao::install_crypto();
     reqwest::Client::builder()
         .tls_certs_only([])
         .build()

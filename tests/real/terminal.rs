@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::pty::{CTRL_C, ESCAPE, Session, open_terminal};
 use crate::target::{MIGRATE, TestTarget, WORD, signal, soon, wait};
-use baoctl::bao::{Health, Node};
+use baoctl_bao::{Health, Node};
 use portable_pty::CommandBuilder;
 
 fn build_command(target: &TestTarget, args: &[&str]) -> CommandBuilder {
@@ -24,7 +24,7 @@ impl Session {
 /// Waits until the run has ended, and expects all data on three voters.
 fn assert_finished(target: &TestTarget) {
     let has_ended = || {
-        let state = baoctl::journal::read(&target.journal());
+        let state = baoctl_core::journal::read(&target.journal());
         state.is_ok_and(|state| state.ended_at().is_some())
     };
     soon("end of the run", has_ended);
@@ -60,7 +60,7 @@ fn first_question_offers_the_routes_unless_a_flag_answers() {
         }
         session.expect(0, "stopped after step `backup`");
         assert_eq!(session.end(), 0);
-        let state = baoctl::journal::read(&target.journal()).unwrap();
+        let state = baoctl_core::journal::read(&target.journal()).unwrap();
         let inputs = &state.header().unwrap().inputs;
         assert_eq!(
             inputs.contains_key("consistent-reads"),

@@ -1,8 +1,8 @@
 //! Tokens with limited permissions, types and lifetimes.
 
 use crate::target::{MIGRATE, RESUME, TestTarget, assert_compared, files, wait};
-use baoctl::bao::{Health, Node};
-use baoctl::platform::prelude::*;
+use baoctl_bao::{Health, Node};
+use baoctl_platform::prelude::*;
 use serde_json::{Value, json};
 
 const POLICY: &str = include_str!("../../docs/policy.hcl");

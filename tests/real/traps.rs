@@ -7,11 +7,11 @@ use std::time::Duration;
 use crate::target::{
     MIGRATE, RESUME, SIGKILL, TestTarget, assert_whole, files, plain_client, soon, wait,
 };
-use baoctl::bao::{Health, Node};
-use baoctl::model::StorageKind;
-use baoctl::platform::SecretName;
-use baoctl::platform::prelude::*;
-use baoctl::storage::SnapshotReader;
+use baoctl_bao::{Health, Node};
+use baoctl_core::model::StorageKind;
+use baoctl_platform::SecretName;
+use baoctl_platform::prelude::*;
+use baoctl_storage::SnapshotReader;
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 
@@ -203,7 +203,7 @@ pub fn assert_no_file_server_starts(target: &TestTarget) {
     );
     fs::write(&config, text).unwrap();
     let output = std::process::Command::new(
-        baoctl::platform::local::find_bao(None, StorageKind::File).unwrap(),
+        baoctl_machine::local::find_bao(None, StorageKind::File).unwrap(),
     )
     .arg("server")
     .arg(format!("-config={}", config.display()))

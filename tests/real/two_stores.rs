@@ -4,9 +4,9 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
-use baoctl::bao::Node;
-use baoctl::platform::prelude::*;
-use baoctl::storage::data_dir::encode;
+use baoctl_bao::Node;
+use baoctl_platform::prelude::*;
+use baoctl_storage::data_dir::encode;
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 
@@ -49,7 +49,7 @@ fn put(target: &TestTarget, path: &str, token: &str, body: &Value) -> Value {
 }
 
 fn unseal(target: &TestTarget) {
-    let keys = target.keys(baoctl::platform::SecretName::Unseal).unwrap();
+    let keys = target.keys(baoctl_platform::SecretName::Unseal).unwrap();
     put(
         target,
         "sys/unseal",
@@ -150,7 +150,7 @@ fn full_initialised_store_is_kept_through_kills_and_rollbacks() {
     kill_in(&resume, "migrate", "write-store");
     target.run(&resume).expect_code(0);
     target.assert_data(FIRST);
-    let state = baoctl::journal::read(&target.journal()).unwrap();
+    let state = baoctl_core::journal::read(&target.journal()).unwrap();
     let saved = state.fact("stopped-cluster").unwrap()["snapshot"]
         .as_str()
         .unwrap();
@@ -172,7 +172,7 @@ fn full_initialised_store_is_kept_through_kills_and_rollbacks() {
     target.run(&migrate).expect_code(0);
     let cleanup = ["cleanup", "--grace=0s", "--confirm-outage=local", &old];
     target.run(&cleanup).expect_code(0);
-    let state = baoctl::journal::read(&target.journal()).unwrap();
+    let state = baoctl_core::journal::read(&target.journal()).unwrap();
     let saved = state.fact("stopped-cluster").unwrap()["snapshot"].as_str();
     let keys = format!(
         "--keys-file={}",

@@ -3,8 +3,8 @@
 use std::thread::sleep;
 use std::time::Duration;
 
-use baoctl::bao::{Health, Node};
-use baoctl::platform::{SecretName, Servers};
+use baoctl_bao::{Health, Node};
+use baoctl_platform::{SecretName, Servers};
 use secrecy::ExposeSecret;
 use serde_json::json;
 

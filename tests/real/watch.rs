@@ -1,7 +1,7 @@
 //! `baoctl watch` on a real server.
 
 use crate::target::{MIGRATE, ROLLBACK, TestTarget};
-use baoctl::platform::SecretName;
+use baoctl_platform::SecretName;
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 

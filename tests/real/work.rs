@@ -4,9 +4,9 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-use baoctl::model::StorageKind;
-use baoctl::platform::local::{CreateOptions, LocalPlatform, find_bao};
-use baoctl::platform::prelude::*;
+use baoctl_core::model::StorageKind;
+use baoctl_machine::local::{CreateOptions, LocalPlatform, find_bao};
+use baoctl_platform::prelude::*;
 
 /// Returns the path of `bao`. A test without it fails instead of passing.
 pub fn bao() -> PathBuf {

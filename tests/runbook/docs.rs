@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use baoctl::model::Impact;
-use baoctl::runbook::{Loaded, schema};
+use baoctl_actions::runbook::{Loaded, schema};
+use baoctl_core::model::Impact;
 
 fn path(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))

@@ -3,12 +3,12 @@
 #[path = "../released/mod.rs"]
 mod fixtures;
 
-use baoctl::action::{ActionSpec, DeclaredImpact};
-use baoctl::contract::RunKind;
-use baoctl::engine::StepRange;
-use baoctl::journal::State;
-use baoctl::operation::kind_of;
-use baoctl::runbook::{Loaded, ManualStep};
+use baoctl_actions::action::{ActionSpec, DeclaredImpact};
+use baoctl_actions::operation::kind_of;
+use baoctl_actions::runbook::{Loaded, ManualStep};
+use baoctl_checks::contract::RunKind;
+use baoctl_core::journal::State;
+use baoctl_engine::StepRange;
 
 fn read(name: &str) -> String {
     String::from_utf8(fixtures::read_file(&format!(

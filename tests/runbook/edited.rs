@@ -2,8 +2,8 @@
 
 use crate::errors::parse;
 use crate::journal::{directory, header};
-use baoctl::journal::{ActionId, Journal, Record};
-use baoctl::runbook::EMBEDDED;
+use baoctl_actions::runbook::EMBEDDED;
+use baoctl_core::journal::{ActionId, Journal, Record};
 
 #[test]
 fn edited_runbook_must_keep_actions_that_have_acted() {

@@ -1,10 +1,9 @@
 //! The built-in runbooks and the schema.
 
-use baoctl::contract::RunKind;
-use baoctl::journal::RunbookText;
-use baoctl::model::Impact;
-use baoctl::operation::kind_of;
-use baoctl::runbook::{EMBEDDED, Error, Loaded, Runbook, Step, diff, schema};
+use baoctl_actions::operation::kind_of;
+use baoctl_actions::runbook::{EMBEDDED, Error, Loaded, Runbook, Step, diff, schema};
+use baoctl_core::journal::RunbookText;
+use baoctl_core::model::Impact;
 
 #[test]
 fn built_in_runbooks_match_their_snapshots() {

@@ -1,6 +1,6 @@
 //! Messages about wrong runbooks, with their positions.
 
-use baoctl::runbook::{EMBEDDED, Loaded, Result, Runbook};
+use baoctl_actions::runbook::{EMBEDDED, Loaded, Result, Runbook};
 
 const WHOLE: &str = EMBEDDED[0].1;
 const FAST: &str = EMBEDDED[1].1;

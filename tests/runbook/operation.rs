@@ -1,7 +1,7 @@
 //! The operation that a runbook names, and the actions that baoctl adds to it.
 
 use assert_cmd::cargo::cargo_bin_cmd;
-use baoctl::runbook::{EMBEDDED, Loaded};
+use baoctl_actions::runbook::{EMBEDDED, Loaded};
 
 fn refuse(name: &str, from: &str, to: &str) -> String {
     let text = Loaded::named(name).unwrap().text.replace(from, to);
@@ -37,7 +37,7 @@ fn shown_runbook_is_valid_and_lists_the_added_actions() {
         let read = Loaded::parse(&shown, name, None).unwrap();
         assert_eq!(read.runbook, Loaded::named(name).unwrap().runbook);
         if ["migrate-raft", "upgrade", "repair", "schedule-backups"].contains(&name) {
-            added += &format!("--- {name}{}", shown.strip_prefix(text).unwrap());
+            added.extend(["--- ", name, shown.strip_prefix(text).unwrap()]);
         }
     }
     insta::assert_snapshot!(added);

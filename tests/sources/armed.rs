@@ -1,34 +1,19 @@
 //! Checks which modules make the token that lets an action act.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::{Path, PathBuf};
 
-fn sources(directory: &Path, into: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(directory).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            sources(&path, into);
-        } else if path.extension().is_some_and(|it| it == "rs") {
-            into.push(path);
-        }
-    }
-}
+use crate::layers::sources;
 
-/// The compiler keeps every other layer from [`Armed::by_record`](baoctl::journal::Armed).
+/// The compiler keeps every other layer from [`Armed::by_record`](baoctl_core::journal::Armed).
 #[test]
 fn only_the_sample_servers_backups_and_unseals_are_changed_without_a_journal() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let mut files = Vec::new();
-    sources(&root, &mut files);
     let mut callers = BTreeSet::new();
-    for file in files {
-        let name = file.strip_prefix(&root).unwrap().to_owned();
+    for (name, text) in sources() {
         // Tests may arm themselves: they have nothing to lose.
         if name.ends_with("tests.rs") || name == Path::new("journal/armed.rs") {
             continue;
         }
-        let text = fs::read_to_string(&file).unwrap();
         let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
         // `check` verifies a snapshot as `backup` does, on a scratch server.
         let is_backup =
@@ -44,8 +29,5 @@ fn only_the_sample_servers_backups_and_unseals_are_changed_without_a_journal() {
             callers.insert(name.parent().unwrap().to_owned());
         }
     }
-    assert_eq!(
-        callers,
-        BTreeSet::from([PathBuf::from("platform/local/sample")])
-    );
+    assert_eq!(callers, BTreeSet::from([PathBuf::from("local/sample")]));
 }

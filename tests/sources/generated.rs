@@ -101,10 +101,10 @@ fn check_ids(directory: &Path, found: &mut BTreeSet<String>) {
 
 #[test]
 fn every_check_is_in_the_reference() {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates");
     let mut ids = BTreeSet::new();
-    check_ids(&source.join("check"), &mut ids);
-    check_ids(&source.join("platform/kubernetes/inspect"), &mut ids);
+    check_ids(&source.join("checks/src/check"), &mut ids);
+    check_ids(&source.join("kubernetes/src/inspect"), &mut ids);
     assert!(ids.len() > 40, "{ids:?}");
     let reference = committed("docs/reference/checks.md") + &committed("docs/guide/health.md");
     for id in ids {
@@ -116,7 +116,7 @@ fn every_check_is_in_the_reference() {
 fn tests_named_in_traps_and_guarantees_exist() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let found = Command::new("git")
-        .args(["grep", "-hoE", "[a-z0-9_]+", "--", "src", "tests"])
+        .args(["grep", "-hoE", "[a-z0-9_]+", "--", "src", "crates", "tests"])
         .current_dir(root)
         .output()
         .unwrap();

@@ -1,65 +1,47 @@
-//! The direction of imports, read from the sources.
+//! The direction of imports within a crate, read from the sources. Between crates the compiler holds it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The layers from the top to the bottom. Each imports only layers below it.
-const LAYERS: [&str; 24] = [
-    "cli",
-    "session",
-    "attach",
-    "report",
-    "ui",
-    "rollback",
-    "plan",
-    "operation",
-    "runbook",
-    "action",
-    "engine",
-    "contract",
-    "check",
-    "context",
-    "gitops",
-    "platform",
-    "bao",
-    "storage",
-    "journal",
-    "event",
-    "program",
-    "files",
-    "earlier",
-    "model",
+/// The layers of the crates that have several, from the top. Each imports only those after it.
+const LAYERS: [&[&str]; 4] = [
+    &[
+        "cli", "session", "attach", "report", "ui", "rollback", "plan",
+    ],
+    &["operation", "runbook", "action"],
+    &["contract", "check", "context"],
+    &["journal", "event", "program", "files", "earlier", "model"],
 ];
 
-/// The layers that `ui` may import: events are all that it renders.
-const RENDERED: [&str; 3] = ["event", "files", "model"];
+/// The crates whose sources are below a directory for each layer.
+const LAYERED: [&str; 4] = ["actions", "checks", "core", "machine"];
 
-fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("src")
-}
-
-/// Every source by its path under `src`, without line comments.
+/// Every source without its line comments, by its layer or crate and the path below that.
 pub fn sources() -> BTreeMap<PathBuf, String> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let mut directories = vec![(root.join("src"), PathBuf::new())];
+    for entry in fs::read_dir(root.join("crates")).unwrap() {
+        let entry = entry.unwrap();
+        let name = Some(entry.file_name()).filter(|it| !LAYERED.iter().any(|name| it == name));
+        directories.push((entry.path().join("src"), name.unwrap_or_default().into()));
+    }
     let mut found = BTreeMap::new();
-    let mut directories = vec![root()];
-    while let Some(directory) = directories.pop() {
+    while let Some((directory, name)) = directories.pop() {
         for entry in fs::read_dir(directory).unwrap() {
-            let path = entry.unwrap().path();
+            let entry = entry.unwrap();
+            let (path, name) = (entry.path(), name.join(entry.file_name()));
             if path.is_dir() {
-                directories.push(path);
+                directories.push((path, name));
             } else if path.extension().is_some_and(|it| it == "rs") {
                 let text = fs::read_to_string(&path).unwrap();
-                let code: Vec<&str> = text
-                    .lines()
-                    .map(|line| line.split("//").next().unwrap())
-                    .collect();
-                let name = path.strip_prefix(root()).unwrap().to_owned();
-                found.insert(name, code.join("\n"));
+                let code = text.lines().map(|line| line.split("//").next().unwrap());
+                let known: &mut String = found.entry(name).or_default();
+                known.extend(code.flat_map(|line| [line, "\n"]));
             }
         }
     }
-    assert!(found.len() > 100, "the sources moved");
+    assert!(found.len() > 700, "the sources moved");
     found
 }
 
@@ -134,63 +116,40 @@ fn paths_below(code: &str, module: &str) -> Vec<String> {
 
 #[test]
 fn each_layer_imports_only_layers_below_it() {
-    let rank = |layer: &str| LAYERS.iter().position(|it| *it == layer);
     let mut wrong = Vec::new();
     for (file, code) in sources() {
         let from = layer(&file);
-        if from == "lib" || from == "main" {
+        let Some(layers) = LAYERS.iter().find(|it| it.contains(&from.as_str())) else {
             continue;
-        }
-        for path in imports(&code) {
-            let to = path.split("::").next().unwrap();
-            let below = rank(to) >= rank(&from) && rank(to).is_some();
-            let rendered = from != "ui" || to == "ui" || RENDERED.contains(&to);
-            if !below || !rendered {
-                wrong.push(format!("{}: crate::{path}", file.display()));
-            }
+        };
+        let allowed: Vec<_> = layers.iter().skip_while(|it| **it != from).collect();
+        let paths = imports(&code).into_iter().filter(|it| it != "VERSION");
+        let above = paths.filter(|path| !allowed.contains(&&ident(path)));
+        wrong.extend(above.map(|path| format!("{}: crate::{path}", file.display())));
+        let depth = file.components().count() - usize::from(file.ends_with("mod.rs"));
+        let code = code.split("mod tests {").next().unwrap();
+        if code.contains(&"super::".repeat(depth)) {
+            wrong.push(format!("{}: leaves its layer by super", file.display()));
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
+/// Events are all that it renders.
 #[test]
-fn every_layer_is_in_the_list() {
-    let found: BTreeSet<String> = sources().keys().map(|file| layer(file)).collect();
-    let known = LAYERS.into_iter().chain(["lib", "main"]);
-    assert_eq!(found, known.map(str::to_owned).collect());
-}
-
-/// No module steps out of its layer through its parents.
-#[test]
-fn nothing_climbs_out_of_its_layer() {
-    for (file, code) in sources() {
-        let depth = file.components().count() - usize::from(file.ends_with("mod.rs"));
-        let code = code.split("mod tests {").next().unwrap();
-        let chain = "super::".repeat(depth);
-        assert!(!code.contains(&chain), "{}: {chain}", file.display());
+fn the_ui_imports_only_plain_data() {
+    for (file, code) in sources().iter().filter(|it| layer(it.0) == "ui") {
+        let mut paths = itertools::chain(imports(code), paths_below(code, "baoctl_"));
+        let plain = ["ui", "core::event", "core::files", "core::model"];
+        let other = paths.find(|path| !plain.iter().any(|it| path.starts_with(it)));
+        assert_eq!(other, None, "{}", file.display());
     }
 }
 
-/// Actions and the engine work on any platform.
-#[test]
-fn only_the_command_line_and_sessions_name_a_kind_of_platform() {
-    for (file, code) in sources() {
-        let layer = layer(&file);
-        let local = imports(&code)
-            .iter()
-            .any(|path| path.starts_with("platform::local"));
-        assert!(
-            !local || ["platform", "session", "cli"].contains(&layer.as_str()),
-            "{}",
-            file.display()
-        );
-    }
-}
-
-/// Files directly in `src/action` that hold no action.
+/// Files directly in `action` that hold no action.
 const NO_ACTIONS: [&str; 5] = ["action", "kinds", "prelude", "spec", "support"];
 
-/// The module of `src/action` that a file belongs to, for example `cleanup` of `cleanup/source_data.rs`.
+/// The module of `action` that a file belongs to, for example `cleanup` of `cleanup/source_data.rs`.
 fn action_module(file: &Path) -> &str {
     let name = file.iter().nth(1).unwrap().to_str().unwrap();
     match name.trim_end_matches(".rs") {
@@ -236,7 +195,7 @@ fn shared_directories_have_no_import_circle() {
         "gitops/edit",
         "gitops/render",
         "gitops/publish",
-        "platform/host",
+        "host",
     ] {
         let mut files: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
         for (file, code) in sources() {
@@ -247,8 +206,8 @@ fn shared_directories_have_no_import_circle() {
             let name = ident(inside.to_str().unwrap());
             let depth = inside.iter().count() - usize::from(inside.ends_with("mod.rs"));
             let mut paths = paths_below(&code, &"super::".repeat(depth.max(1)));
-            if directory == "platform/host" {
-                paths.extend(paths_below(&code, "crate::platform::host::"));
+            if directory == "host" {
+                paths.extend(paths_below(&code, "crate::host::"));
             }
             let modules = paths.iter().map(|path| ident(path).to_owned());
             let imports = files.entry(name.to_owned()).or_default();
@@ -278,7 +237,7 @@ fn each_directory_of_gitops_imports_only_those_below_it() {
     let mut count = 0;
     for (file, code) in sources().iter().filter(|it| layer(it.0) == "gitops") {
         let from = rank(file.iter().nth(1).unwrap().to_str().unwrap());
-        for path in paths_below(code, "crate::gitops::") {
+        for path in imports(code) {
             let to = rank(ident(&path));
             assert!(to.is_none() || to >= from, "{}: {path}", file.display());
             count += usize::from(to.is_some());

@@ -73,7 +73,7 @@ fn replaced_words_are_not_used() {
         "CONTRIBUTING.md",
         "Cargo.lock",
         "tests/sources/words.rs",
-        "src/earlier.rs",
+        "crates/core/src/earlier.rs",
         "tests/runbook/earlier.rs",
     ];
     let mut read = 0;

@@ -97,7 +97,7 @@ fn snapshot_diff_exits_with_1_for_a_difference_and_2_for_an_unreadable_file() {
     let snapshot = |name: &str, keys: &[&str]| {
         let data = directory.path().join(format!("{name}.data"));
         for key in keys {
-            let file = data.join(baoctl::storage::key::key_to_path(key).unwrap());
+            let file = data.join(baoctl_storage::key::key_to_path(key).unwrap());
             std::fs::create_dir_all(file.parent().unwrap()).unwrap();
             std::fs::write(file, r#"{"Value":"eA=="}"#).unwrap();
         }

@@ -3,9 +3,9 @@
 use std::io::Write;
 use std::sync::{Arc, Mutex};
 
-use baoctl::event::{Event, Level, Observer, RolledBack, Summary, TimedEvent};
-use baoctl::model::{ActionStatus, CheckStatus, Failure, Finding, Impact, StepStatus, Unit};
 use baoctl::ui::{Clock, Console, Destination, Json, Sink, Theme, Verbosity};
+use baoctl_core::event::{Event, Level, Observer, RolledBack, Summary, TimedEvent};
+use baoctl_core::model::{ActionStatus, CheckStatus, Failure, Finding, Impact, StepStatus, Unit};
 use jiff::{SignedDuration, Timestamp};
 
 /// A writer whose text can be read, and a clock that is set by hand.

@@ -6,15 +6,15 @@ use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 use baoctl::attach::{Ended, Viewer};
-use baoctl::event::{
+use baoctl::ui::{Output, Prompt, Sink, Theme, system_clock};
+use baoctl_core::event::{
     Answer, Banner, Confirmation, Event, Level, Observer, OutageEstimate, Plan, PlannedStep,
     Question, StepSummary, Summary, TimedEvent,
 };
-use baoctl::model::{
+use baoctl_core::model::{
     ActionStatus, CheckStatus, Failure, Finding, Impact, Mode, ParityCounts, StepStatus, Target,
     Unit,
 };
-use baoctl::ui::{Output, Prompt, Sink, Theme, system_clock};
 
 /// Plays a scene and exits.
 pub fn play(scene: &str) -> ! {

@@ -6,20 +6,20 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::{Args, DRY_RUN, describe_error};
-use crate::action::{plan_commit, plan_schedule};
 use crate::attach::Host;
 use crate::cli::args::absolute;
-use crate::context::{RunArguments, ScheduleBranch, ScheduleTask, TriedSchedule, fact};
-use crate::event::{Answer, ApprovedBy, Confirmation, Event, Level, Observer, Question};
-use crate::journal::State;
-use crate::model::Impact;
-use crate::operation::RunKind;
-use crate::platform::Schedule;
 use crate::session::{
     Exit, OpenTarget, OrExit, Result, RunOptions, RunSession, TargetFlags, blocks_new_run,
     keep_target_inputs, load_runbook_of,
 };
 use crate::ui::Output;
+use baoctl_actions::action::{plan_commit, plan_schedule};
+use baoctl_actions::operation::RunKind;
+use baoctl_checks::context::{RunArguments, ScheduleBranch, ScheduleTask, TriedSchedule, fact};
+use baoctl_core::event::{Answer, ApprovedBy, Confirmation, Event, Level, Observer, Question};
+use baoctl_core::journal::State;
+use baoctl_core::model::Impact;
+use baoctl_platform::Schedule;
 
 const GUIDE: &str = "baoctl docs backups";
 

@@ -10,10 +10,10 @@ use itertools::Itertools;
 
 use crate::cli::args::parse_duration;
 use crate::cli::command::Cli;
-use crate::context::{ACCEPT, GONE, Request};
-use crate::journal::State;
-use crate::runbook::Loaded;
 use crate::session::find_request;
+use baoctl_actions::runbook::Loaded;
+use baoctl_checks::context::{ACCEPT, GONE, Request};
+use baoctl_core::journal::State;
 
 /// Flags that this process uses itself.
 pub(super) const OWN: [&str; 6] = [

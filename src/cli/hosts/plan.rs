@@ -15,9 +15,9 @@ mod tests;
 
 use super::request::{HostsRequest, Verb};
 use super::status::{Next, Run, Status};
-use crate::context::TOKEN_OUT;
-use crate::model::{KeysUse, Syntax};
 use crate::session::{CommandError, Exit, RefusedCommand};
+use baoctl_checks::context::TOKEN_OUT;
+use baoctl_core::model::{KeysUse, Syntax};
 
 const DRY_RUN: &str = "--dry-run";
 

@@ -9,8 +9,8 @@ use super::HOST;
 use super::flags::{GivenFlags, TARGET};
 use crate::cli::keys::KeysArgs;
 use crate::cli::target::PlatformKind;
-use crate::model::{RemoteCaller, Syntax};
 use crate::session::{CommandError, Exit, OrExit, RefusedCommand, Result, join_flags};
+use baoctl_core::model::{RemoteCaller, Syntax};
 
 /// The commands that are planned alike.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -13,9 +13,9 @@ use zeroize::Zeroizing;
 use super::cipher;
 use crate::VERSION;
 use crate::attach::can_ask;
-use crate::context::Keys;
-use crate::model::{CALLER, RemoteCaller, quote};
 use crate::session::{CommandError, Exit, OrExit, Result};
+use baoctl_checks::context::Keys;
+use baoctl_core::model::{CALLER, RemoteCaller, quote};
 
 /// The output of a script on a machine.
 type Answer = BufReader<ChildStdout>;

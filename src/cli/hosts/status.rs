@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use crate::cli::command::ON_RAFT;
-use crate::model::{ClusterAddress, StorageKind};
+use baoctl_core::model::{ClusterAddress, StorageKind};
 
 /// The output of `baoctl status --json`.
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -11,7 +11,7 @@ use crate::model::{ClusterAddress, StorageKind};
 pub(super) struct Status {
     pub run: Option<Run>,
     members: Vec<Member>,
-    pub survey: Option<crate::context::Survey>,
+    pub survey: Option<baoctl_checks::context::Survey>,
     /// True if its configuration has `disable_standby_reads`.
     pub consistent_reads: Option<bool>,
     /// True if its server drops that setting at its start.
@@ -38,7 +38,7 @@ pub(super) struct Run {
     /// True if it has changes that must be finished or undone.
     #[serde(rename = "blocks_new_run")]
     pub has_changes: bool,
-    pub diagnosis: Option<crate::context::Diagnosis>,
+    pub diagnosis: Option<baoctl_checks::context::Diagnosis>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]

@@ -7,10 +7,10 @@ use zeroize::Zeroizing;
 
 use super::cipher;
 use super::ssh::Machine;
-use crate::files;
-use crate::model::RemoteCaller;
 use crate::session::{Exit, OrExit, Result};
 use crate::ui;
+use baoctl_core::files;
+use baoctl_core::model::RemoteCaller;
 
 /// Move a file of keys between machines, so that `sudo` sees only ciphertext
 #[derive(Debug, clap::Parser)]

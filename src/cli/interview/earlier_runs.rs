@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 
 use crate::cli::target::{DEFAULT_LOCAL, find_state_directory};
-use crate::model::Target;
-use crate::platform::host::WORK;
 use crate::session::{Chain, JOURNAL};
+use baoctl_core::model::Target;
+use baoctl_machine::host::WORK;
 
 /// The current run of a target.
 pub(super) struct EarlierRun {

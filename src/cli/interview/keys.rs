@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use super::{add_answer, input, select};
 use crate::cli::keys::{KeysArgs, observe_status};
-use crate::context::Keys;
-use crate::model::RemoteCaller;
-use crate::platform::find_auto_seal;
 use crate::session::{Exit, OpenTarget, Result, RunOptions};
 use crate::ui;
+use baoctl_checks::context::Keys;
+use baoctl_core::model::RemoteCaller;
+use baoctl_platform::find_auto_seal;
 
 const FLAGS: &str = "--keys-file FILE";
 /// Files that may be named before the question ends.
@@ -83,10 +83,10 @@ async fn describe_missing_keys(target: &OpenTarget) -> Option<String> {
         .await
         .filter(|it| it.initialized);
     let options = RunOptions {
-        cli_token: crate::bao::CliToken::find(),
+        cli_token: baoctl_bao::CliToken::find(),
         ..RunOptions::default()
     };
-    let keys = Keys::of_source(&target.observe(&options)).await.ok();
+    let keys = target.observe(&options).find_source_keys().await.ok();
     let shares = keys.as_ref().map_or(0, Keys::count_distinct_shares);
     let Some(status) = status else {
         return (shares == 0).then(|| "baoctl needs the unseal shares.".to_owned());
@@ -106,7 +106,7 @@ async fn ask_file() -> Result<PathBuf> {
         let typed = input("File with the keys", FLAGS).await?;
         let in_home = typed
             .strip_prefix("~/")
-            .zip(crate::bao::lookup::find_home());
+            .zip(baoctl_bao::lookup::find_home());
         let file = in_home.map_or_else(|| PathBuf::from(&typed), |(rest, home)| home.join(rest));
         match file.metadata() {
             Ok(found) if found.is_dir() => ui::print_note("  that is a directory"),
@@ -114,5 +114,8 @@ async fn ask_file() -> Result<PathBuf> {
             Err(error) => ui::print_note(&format!("  cannot open that file: {error}")),
         }
     }
-    Err(super::unanswered(crate::event::Answer::Declined, FLAGS))
+    Err(super::unanswered(
+        baoctl_core::event::Answer::Declined,
+        FLAGS,
+    ))
 }

@@ -2,9 +2,9 @@
 
 use super::{add_answer, input, select};
 use crate::cli::target::{DEFAULT_RELEASE, TargetArgs, cluster_error};
-use crate::model::quote;
-use crate::platform::kubernetes::{Cluster, ListedRelease, list_releases};
 use crate::session::{Exit, Result};
+use baoctl_core::model::quote;
+use baoctl_kubernetes::{Cluster, ListedRelease, list_releases};
 
 const FLAGS: &str = "--namespace NAME --release NAME";
 

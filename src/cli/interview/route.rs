@@ -2,11 +2,11 @@
 
 use super::{add_answer, select};
 use crate::cli::args::RunbookArgs;
-use crate::engine::StepRange;
-use crate::operation::{faster_runbook, list_routes};
-use crate::runbook::Loaded;
 use crate::session::{OpenTarget, Result, RunOptions, check_range, load_runbook};
 use crate::ui;
+use baoctl_actions::operation::{faster_runbook, list_routes};
+use baoctl_actions::runbook::Loaded;
+use baoctl_engine::StepRange;
 
 /// Lets the operator choose the route, unless a flag or the source has done so.
 pub(in crate::cli) async fn ask_route(

@@ -8,9 +8,9 @@ use super::earlier_runs::{EarlierRun, list_earlier_runs};
 use super::release::{ask_release, name_release};
 use super::{add_answer, list_arguments, replace_arguments, select};
 use crate::cli::target::{DEFAULT_LOCAL, PlatformKind, TargetArgs};
-use crate::platform::Error;
-use crate::platform::kubernetes::list_contexts;
 use crate::session::Result;
+use baoctl_kubernetes::list_contexts;
+use baoctl_platform::Error;
 
 /// The commands that still have a use for a rehearsal whose servers are gone.
 const AFTER_REHEARSAL: [&str; 4] = ["status", "history", "report", "cleanup"];

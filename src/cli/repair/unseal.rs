@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
-use crate::action::unseal_members;
 use crate::attach::can_ask;
-use crate::context::{ConnectionResult, Context, FOLLOW_LIMIT, Keys, Problem, Survey, diagnose};
-use crate::event::{Answer, Confirmation, Question};
-use crate::journal::Armed;
-use crate::model::Impact;
 use crate::session::{Chain, CommandError, Exit, OpenTarget, Result, RunOptions, check_unlocked};
 use crate::ui::{self, Prompt};
+use baoctl_actions::action::unseal_members;
+use baoctl_checks::context::{
+    ConnectionResult, Context, FOLLOW_LIMIT, Keys, Problem, Survey, diagnose,
+};
+use baoctl_core::event::{Answer, Confirmation, Question};
+use baoctl_core::journal::Armed;
+use baoctl_core::model::Impact;
 
 /// Ends a repair that only has to unseal. `None` if it takes a run.
 ///
@@ -31,7 +33,7 @@ pub(in crate::cli) async fn unseal_only(
     ctx.observe_auto_seal().await;
     // The checks of the run say what is missing.
     let (Ok(keys), Ok(survey)) = (
-        Keys::of_source(ctx).await,
+        ctx.find_source_keys().await,
         Survey::observe(ctx, None, Duration::ZERO).await,
     ) else {
         return Ok(unfinished);

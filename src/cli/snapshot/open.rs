@@ -6,18 +6,17 @@ use std::path::{Path, PathBuf};
 use secrecy::SecretString;
 use zeroize::Zeroizing;
 
-use crate::bao::decode_share;
 use crate::cli::input::open_current;
 use crate::cli::keys::KeysArgs;
-use crate::model::quote;
-use crate::model::spawn_blocking;
 use crate::session::{CommandError, Exit, OrExit, Result, stop_on_signal};
-use crate::storage::StorageError;
-use crate::storage::barrier::kv::{KvMount, KvStore, SealedKvStore};
-use crate::storage::barrier::offline::OfflineError;
-use crate::storage::barrier::{BarrierError, UNSEAL_KEYS};
-use crate::storage::shamir::Secret;
 use crate::ui::Progress;
+use baoctl_bao::decode_share;
+use baoctl_core::model::{quote, spawn_blocking};
+use baoctl_storage::StorageError;
+use baoctl_storage::barrier::kv::{KvMount, KvStore, SealedKvStore};
+use baoctl_storage::barrier::offline::OfflineError;
+use baoctl_storage::barrier::{BarrierError, UNSEAL_KEYS};
+use baoctl_storage::shamir::Secret;
 
 /// Length of the key of a `static` seal.
 const KEY_BYTES: usize = 32;
@@ -99,7 +98,7 @@ impl SourceArgs {
             spawn_blocking(move || work(&self, &store)).await?
         }));
         runtime.shutdown_background();
-        crate::files::remove_scratch();
+        baoctl_core::files::remove_scratch();
         exit
     }
 
@@ -263,7 +262,8 @@ fn quote_path(path: &Path) -> String {
 /// Reads the key of a `static` seal. Errors never quote it.
 pub(in crate::cli) fn read_seal_key(path: &Path) -> Result<Secret> {
     let mut bytes = Zeroizing::new(Vec::with_capacity(1 << 10));
-    let read = File::open(path).and_then(|it| crate::files::read_up_to(it, 1 << 20, &mut bytes));
+    let read =
+        File::open(path).and_then(|it| baoctl_core::files::read_up_to(it, 1 << 20, &mut bytes));
     let key = read.map_err(|error| error.to_string()).and_then(|()| {
         let raw = [bytes.as_slice(), bytes.trim_ascii()].map(|it| Zeroizing::new(it.to_vec()));
         let text = std::str::from_utf8(bytes.trim_ascii()).ok();

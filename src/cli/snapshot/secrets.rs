@@ -10,9 +10,9 @@ use super::format::{
 use super::open::SourceArgs;
 use crate::cli::args::print_document;
 use crate::session::{CommandError, Exit, Result};
-use crate::storage::barrier::kv::{KvMount, KvStore, SecretMetadata, VersionMetadata};
-use crate::storage::key::split;
 use crate::ui;
+use baoctl_storage::barrier::kv::{KvMount, KvStore, SecretMetadata, VersionMetadata};
+use baoctl_storage::key::split;
 
 /// List KV mounts, secrets or versions in a snapshot or data directory, without a server
 #[derive(Debug, Clone, clap::Args)]

@@ -6,21 +6,22 @@ use std::sync::Arc;
 use super::TargetArgs;
 use crate::cli::interview::{format_arguments, format_program};
 use crate::cli::reads::find_reads;
-use crate::context::{Request, Source};
-use crate::engine::fact;
-use crate::journal::Phase;
-use crate::platform::{Error, NewSeal, host::HostPlatform};
 use crate::session::{
     Chain, ChainRun, CommandError, Exit, OpenTarget, Result, TargetFlags, join_flags,
 };
 use crate::ui;
+use baoctl_checks::context::{Request, Source};
+use baoctl_core::journal::Phase;
+use baoctl_engine::fact;
+use baoctl_machine::host::HostPlatform;
+use baoctl_platform::{Error, NewSeal};
 
 /// Commands that show the servers of this machine.
 const HINTS: [&str; 2] = ["systemctl list-units --type=service", "podman ps --all"];
 
 impl TargetArgs {
     /// Finds the server of this machine.
-    pub(in crate::cli) fn find_host(&self) -> crate::platform::Result<HostPlatform> {
+    pub(in crate::cli) fn find_host(&self) -> baoctl_platform::Result<HostPlatform> {
         let (unit, container) = (self.unit.as_deref(), self.container.as_deref());
         HostPlatform::find(unit, container, self.work_dir.as_deref())
     }

@@ -3,16 +3,15 @@
 use std::path::Path;
 
 use super::{PlatformKind, TargetArgs};
-use crate::platform;
-use crate::platform::kubernetes::{Cluster, Copied, read_copy, read_earlier_copies};
 use crate::session::{Chain, Exit, JOURNAL, OrExit, Result, TargetFlags};
 use crate::ui;
+use baoctl_kubernetes::{Cluster, Copied, read_copy, read_earlier_copies};
 
 /// Reads the journal copy of a release, and lists it with those of earlier runs.
 pub(super) async fn read_copies(
     cluster: &Cluster,
     release: &str,
-) -> (platform::Result<Option<Copied>>, Vec<Vec<u8>>) {
+) -> (baoctl_platform::Result<Option<Copied>>, Vec<Vec<u8>>) {
     let earlier = read_earlier_copies(cluster, release);
     match tokio::try_join!(read_copy(cluster, release), earlier) {
         Ok((copied, mut all)) => {

@@ -1,7 +1,7 @@
 //! Chooses the run that a command acts on.
 
 use super::{Chain, ChainRun};
-use crate::action::KeepWrites;
+use baoctl_actions::action::KeepWrites;
 
 /// The fewest characters of an id that name a run.
 const SHORTEST_ID: usize = 4;

@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 use uuid::Uuid;
 
 use super::{Chain, ChainRun};
-use crate::action::cleanup::list_copies_in;
-use crate::context::{CONVERTED_DIRECTORY, KEPT_INPUT};
-use crate::files::{self, EARLIER_RUNS, file_error};
-use crate::journal::{self, State};
 use crate::report::write_report;
 use crate::session::JOURNAL;
+use baoctl_actions::action::cleanup::list_copies_in;
+use baoctl_checks::context::{CONVERTED_DIRECTORY, KEPT_INPUT};
+use baoctl_core::files::{self, EARLIER_RUNS, file_error};
+use baoctl_core::journal::{self, State};
 
 /// Lists the entries of a directory that have the id of a run between these parts of their name.
 fn list_ids(directory: &Path, start: &str, end: &str) -> Vec<(Uuid, PathBuf)> {

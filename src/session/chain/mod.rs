@@ -18,10 +18,10 @@ pub(crate) use self::refused::RefusedCommand;
 pub(crate) use self::run::ChainRun;
 pub(super) use self::run::OTHER_VOLUME;
 use super::OpenTarget;
-use crate::action::KeepWrites;
-use crate::model::Target;
-use crate::operation::Profile;
-use crate::platform::kubernetes::read_earlier_copies;
+use baoctl_actions::action::KeepWrites;
+use baoctl_actions::operation::Profile;
+use baoctl_core::model::Target;
+use baoctl_kubernetes::read_earlier_copies;
 
 /// Input that names the run whose result a run has started from.
 pub(super) const PARENT: &str = "parent";

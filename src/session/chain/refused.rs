@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::{Chain, ChainRun};
-use crate::files;
+use baoctl_core::files;
 
 const FILE: &str = "refused-command.json";
 
@@ -61,7 +61,7 @@ impl Chain {
             return Some((run.name().to_owned(), earlier));
         }
         // With `--host`, the operator's machine knows the last command.
-        if crate::model::RemoteCaller::find().is_some() {
+        if baoctl_core::model::RemoteCaller::find().is_some() {
             return None;
         }
         let refused = RefusedCommand::read(&self.directory)?;

@@ -6,14 +6,14 @@ use std::path::PathBuf;
 use uuid::Uuid;
 
 use super::PARENT;
-use crate::action::cleanup::list_copies_in;
-use crate::context::{CheckedCluster, Request, fact};
-use crate::engine::ExecutionPlan;
-use crate::journal::State;
-use crate::model::Target;
-use crate::operation::{self, Profile};
-use crate::runbook::Loaded;
 use crate::session::find_request;
+use baoctl_actions::action::cleanup::list_copies_in;
+use baoctl_actions::operation::{self, Profile};
+use baoctl_actions::runbook::Loaded;
+use baoctl_checks::context::{CheckedCluster, Request, fact};
+use baoctl_core::journal::State;
+use baoctl_core::model::Target;
+use baoctl_engine::ExecutionPlan;
 
 /// Why a run on another first volume or data directory has no rollback.
 pub(in crate::session) const OTHER_VOLUME: &str =

@@ -2,10 +2,10 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use super::*;
-use crate::journal::{FORMAT, Header, Journal, Record, RunbookText};
-use crate::model::{Failure, Mode};
-use crate::runbook::Loaded;
 use crate::session::JOURNAL;
+use baoctl_actions::runbook::Loaded;
+use baoctl_core::journal::{FORMAT, Header, Journal, Record, RunbookText};
+use baoctl_core::model::{Failure, Mode};
 
 /// A run directory.
 struct Runs(tempfile::TempDir);

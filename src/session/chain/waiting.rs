@@ -6,8 +6,10 @@
 use uuid::Uuid;
 
 use super::{Chain, ChainRun};
-use crate::context::{Achievement, NewCluster, RunArguments, RunHistory, Source, WaitingRun, fact};
-use crate::journal::{self, Phase};
+use baoctl_checks::context::{
+    Achievement, NewCluster, RunArguments, RunHistory, Source, WaitingRun, fact,
+};
+use baoctl_core::journal::{self, Phase};
 
 /// The number of ids before a run that its repairs may take.
 const ROOM: u128 = 1000;
@@ -29,7 +31,7 @@ impl ChainRun {
     fn find_new_seal(&self) -> Option<String> {
         let is_set = self.state.count_intents("add-seal") > 0 && !self.state.is_rolling_back();
         match self.request()? {
-            crate::context::Request::Seal(seal, _) if is_set => Some(seal.kind),
+            baoctl_checks::context::Request::Seal(seal, _) if is_set => Some(seal.kind),
             _ => None,
         }
     }

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::context::Error as ActionError;
-use crate::engine::Interrupt;
-use crate::event::{AutoApprove, Fanout};
-use crate::journal::Mark;
-use crate::model::StorageKind;
-use crate::platform::local::{CreateOptions, LocalPlatform, find_bao};
-use crate::runbook::Loaded;
 use crate::session::{OpenTarget, RunIo, RunOptions, TargetFlags};
+use baoctl_actions::runbook::Loaded;
+use baoctl_checks::context::Error as ActionError;
+use baoctl_core::event::{AutoApprove, Fanout};
+use baoctl_core::journal::Mark;
+use baoctl_core::model::StorageKind;
+use baoctl_engine::Interrupt;
+use baoctl_machine::local::{CreateOptions, LocalPlatform, find_bao};
 
 #[test]
 fn rewording_a_refusal_changes_no_decision() {

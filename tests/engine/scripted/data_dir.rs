@@ -5,10 +5,10 @@ use std::fs;
 use std::io::Cursor;
 use std::path::{Path, PathBuf};
 
-use baoctl::model::SilentMeter;
-use baoctl::storage::key::key_to_path;
-use baoctl::storage::{
-    self, ConvertOptions, DataSource, Digest, DigestList, ReadOptions, SnapshotReader, SourceState,
+use baoctl_core::model::SilentMeter;
+use baoctl_storage::key::key_to_path;
+use baoctl_storage::{
+    ConvertOptions, DataSource, Digest, DigestList, ReadOptions, SnapshotReader, SourceState,
     data_dir,
 };
 
@@ -191,12 +191,12 @@ pub fn digests(data: &Path) -> BTreeMap<String, Digest> {
         .collect()
 }
 
-pub fn manifest(data: &Path, phase: SourceState) -> Result<DigestList, storage::Error> {
+pub fn manifest(data: &Path, phase: SourceState) -> Result<DigestList, baoctl_storage::Error> {
     let options = ReadOptions {
         phase,
         migration_lock: fs::read(file_of(data, MIGRATION)).ok(),
     };
-    Ok(storage::create_manifest(DataSource::Directory(data), &options, &SilentMeter)?.0)
+    Ok(baoctl_storage::create_manifest(DataSource::Directory(data), &options, &SilentMeter)?.0)
 }
 
 pub fn copy(data: &Path, to: &Path) {
@@ -228,11 +228,11 @@ pub fn pack(entries: &Entries, to: &Path) {
         .map(|(key, value)| (key_to_path(key).unwrap().into(), data_dir::encode(value)));
     let source = DataSource::Tar(Box::new(Cursor::new(tar(files))));
     let options = ConvertOptions::new(ReadOptions::new(SourceState::Sealed), to.parent().unwrap());
-    storage::convert_data(source, to, &options, &SilentMeter).unwrap();
+    baoctl_storage::convert_data(source, to, &options, &SilentMeter).unwrap();
 }
 
 /// Reads a snapshot archive.
-pub fn unpack(from: &Path) -> Result<Entries, storage::Error> {
+pub fn unpack(from: &Path) -> Result<Entries, baoctl_storage::Error> {
     let mut entries = Entries::new();
     SnapshotReader::open(from)?.for_each(|key, value| {
         entries.insert(key.to_owned(), value.to_vec());

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use baoctl::engine::Interrupt;
+use baoctl_engine::Interrupt;
 use tokio::time::Instant;
 
 /// A fault at a point.

@@ -6,14 +6,16 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use async_trait::async_trait;
-use baoctl::context::{EntryComparison, Fact, LostData, Request, SnapshotSource, StoppedCluster};
-use baoctl::engine::{self, JournalReplicator, RollbackOptions, RunOutcome, StepRange};
-use baoctl::event::{Answer, ApprovedBy, Confirmation, Event, Observer, Operator, Question};
-use baoctl::journal::{self, Journal, JournalCopy, Record, State};
-use baoctl::model::{Mode, StorageKind};
-use baoctl::platform::{Platform, SecretName};
-use baoctl::runbook::Loaded;
 use baoctl::session::{OpenTarget, RunCommand, RunIo, RunOptions, RunSession, TargetFlags};
+use baoctl_actions::runbook::Loaded;
+use baoctl_checks::context::{
+    EntryComparison, Fact, LostData, Request, SnapshotSource, StoppedCluster,
+};
+use baoctl_core::event::{Answer, ApprovedBy, Confirmation, Event, Observer, Operator, Question};
+use baoctl_core::journal::{self, Journal, JournalCopy, Record, State};
+use baoctl_core::model::{Mode, StorageKind};
+use baoctl_engine::{JournalReplicator, RollbackOptions, RunOutcome, StepRange};
+use baoctl_platform::{Platform, SecretName};
 use futures_util::FutureExt;
 use jiff::SignedDuration;
 use secrecy::ExposeSecret;
@@ -27,7 +29,7 @@ use super::{data_dir, native};
 /// The end of one process.
 pub enum ProcessEnd {
     Killed,
-    Returned(engine::Result<RunOutcome>),
+    Returned(baoctl_engine::Result<RunOutcome>),
 }
 
 impl ProcessEnd {
@@ -276,7 +278,7 @@ impl Lab {
         }
     }
 
-    async fn run(&self, faults: &Arc<Faults>) -> engine::Result<RunOutcome> {
+    async fn run(&self, faults: &Arc<Faults>) -> baoctl_engine::Result<RunOutcome> {
         let target = self.target(faults);
         faults.watch(&target.journal);
         faults.point("before the journal is opened");
@@ -316,7 +318,7 @@ impl Lab {
     }
 
     /// Runs without a journal.
-    pub async fn dry_run(&self, faults: &Arc<Faults>) -> engine::Result<RunOutcome> {
+    pub async fn dry_run(&self, faults: &Arc<Faults>) -> baoctl_engine::Result<RunOutcome> {
         let session = self.session(self.target(faults), Mode::DryRun);
         let plan = session.create_plan();
         let mut engine = session.create_engine(&plan, &self.io(faults));

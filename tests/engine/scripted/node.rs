@@ -6,12 +6,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use baoctl::bao::{
+use baoctl_bao::{
     AuditDevice, Error, Health, Keys, Leader, Mount, Node, RaftConfiguration, Result, Rotation,
     RotationCall, SealStatus, TokenDetails, VoterState,
 };
-use baoctl::journal::Armed;
-use baoctl::model::Meter;
+use baoctl_core::journal::Armed;
+use baoctl_core::model::Meter;
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -399,7 +399,7 @@ impl Node for ScriptedNode {
             .await?;
         self.handle.faults.point("before a snapshot is saved");
         let directory = to.parent().unwrap().metadata();
-        directory.map_err(baoctl::files::file_error("create", to))?;
+        directory.map_err(baoctl_core::files::file_error("create", to))?;
         // Only a real keyring, which begins with its term, has a key that seals the checksums.
         match entries.get("core/keyring").and_then(|it| it.first()) {
             Some(0) => super::native::pack(&entries, to),

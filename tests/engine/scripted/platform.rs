@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use baoctl::bao::Node;
-use baoctl::journal::Armed;
-use baoctl::model::{Meter, StorageKind, Target};
-use baoctl::platform::{
+use baoctl_bao::Node;
+use baoctl_core::journal::Armed;
+use baoctl_core::model::{Meter, StorageKind, Target};
+use baoctl_platform::{
     Automation, AutomationControl, Backups, Client, ClientService, Clients, ClosedServices, Error,
     FoundClients, Instance, JobState, Jobs, Network, Platform, PreviousRelease, RaftSwitch,
     Release, ReleaseControl, Result, ScratchOptions, ScratchServer, SecretData, SecretName,
@@ -139,7 +139,7 @@ impl World {
 
 #[async_trait]
 impl Platform for ScriptedPlatform {
-    fn scheduler(&self) -> Option<&dyn baoctl::platform::Scheduler> {
+    fn scheduler(&self) -> Option<&dyn baoctl_platform::Scheduler> {
         self.handle.now(|world| world.schedule)?;
         Some(self)
     }

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baoctl::bao::{RaftConfiguration, RaftServer, VoterState};
-use baoctl::model::StorageKind;
+use baoctl_bao::{RaftConfiguration, RaftServer, VoterState};
+use baoctl_core::model::StorageKind;
 use tokio::time::Instant;
 
 use super::data_dir::{self, Entries, RAFT_TLS};

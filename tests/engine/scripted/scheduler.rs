@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use async_trait::async_trait;
-use baoctl::journal::Armed;
-use baoctl::platform::{Error, Result, Schedule, ScheduledJob, Scheduler};
+use baoctl_core::journal::Armed;
+use baoctl_platform::{Error, Result, Schedule, ScheduledJob, Scheduler};
 use secrecy::SecretString;
 
 use super::native;

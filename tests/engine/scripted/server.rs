@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use baoctl::bao::{Health, SealStatus};
-use baoctl::model::StorageKind;
-use baoctl::platform::SecretName;
+use baoctl_bao::{Health, SealStatus};
+use baoctl_core::model::StorageKind;
+use baoctl_platform::SecretName;
 use secrecy::ExposeSecret;
 use tokio::time::Instant;
 

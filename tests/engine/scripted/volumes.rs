@@ -6,11 +6,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use baoctl::journal::Armed;
-use baoctl::model::{Meter, StorageKind};
-use baoctl::platform::{Error, Result, Servers, StagedData, Volume, Volumes};
-use baoctl::storage::{Digest, DigestList, SavedStore, SourceState};
-use baoctl::storage::{StoreVoter, save_store};
+use baoctl_core::journal::Armed;
+use baoctl_core::model::{Meter, StorageKind};
+use baoctl_platform::{Error, Result, Servers, StagedData, Volume, Volumes};
+use baoctl_storage::{Digest, DigestList, SavedStore, SourceState, StoreVoter, save_store};
 
 use super::data_dir;
 use super::platform::ScriptedPlatform;
@@ -36,7 +35,7 @@ impl World {
     fn save_own_store(&self, member: &str, to: &Path) -> Result<Option<SavedStore>> {
         if self.is_damaged(member) {
             let (path, part) = ("vault.db".into(), "a page");
-            return Err(baoctl::storage::StorageError::RaftStore { path, part }.into());
+            return Err(baoctl_storage::StorageError::RaftStore { path, part }.into());
         }
         Ok(self.group_of(member).map(|group| {
             let entries = &self.member(member).raft.as_ref().unwrap().entries;
@@ -207,7 +206,7 @@ impl Volumes for ScriptedPlatform {
             World::opened_by(&files.entries)?;
             data_dir::pack(&files.entries, to);
             let entries = files.entries.len() as u64;
-            let index = baoctl::storage::snapshot::Meta::converted(0).index
+            let index = baoctl_storage::snapshot::Meta::converted(0).index
                 + World::index_of(&files.entries);
             Some(SavedStore {
                 index,

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use baoctl::bao::decode_share;
-use baoctl::model::StorageKind;
-use baoctl::platform::{Automation, SecretData, SecretName};
-use baoctl::storage::shamir::combine_shares;
+use baoctl_bao::decode_share;
+use baoctl_core::model::StorageKind;
+use baoctl_platform::{Automation, SecretData, SecretName};
+use baoctl_storage::shamir::combine_shares;
 use base64_simd::STANDARD;
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -380,7 +380,7 @@ impl World {
         data_dir::put(
             &self.data,
             key,
-            &baoctl::storage::data_dir::encode(b"last words"),
+            &baoctl_storage::data_dir::encode(b"last words"),
         );
         let path = data_dir::file_of(&self.data, key);
         self.baseline.insert(path.clone(), fs::read(path).unwrap());
@@ -471,7 +471,7 @@ impl World {
         data_dir::put(
             &self.data,
             key,
-            &baoctl::storage::data_dir::encode(b"written"),
+            &baoctl_storage::data_dir::encode(b"written"),
         );
         let path = data_dir::file_of(&self.data, key);
         self.baseline.insert(path.clone(), fs::read(path).unwrap());

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use baoctl::bao::SealStatus;
+use baoctl_bao::SealStatus;
 
 use super::*;
 

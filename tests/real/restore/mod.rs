@@ -7,7 +7,7 @@ mod verified;
 use std::fs;
 use std::path::PathBuf;
 
-use baoctl::platform::prelude::*;
+use baoctl_platform::prelude::*;
 use serde_json::{Value, json};
 
 use crate::exact::call;

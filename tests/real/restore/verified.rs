@@ -21,7 +21,7 @@ fn flip_bit(target: &TestTarget) {
 fn start(target: &TestTarget) {
     wait(target.platform().restart_server(FIRST, &armed())).unwrap();
     for share in target
-        .keys(baoctl::platform::SecretName::Unseal)
+        .keys(baoctl_platform::SecretName::Unseal)
         .unwrap()
         .shares
     {

@@ -76,7 +76,7 @@ fn store_peer(target: &TestTarget, id: &str, port: impl Fn(&Value) -> &Value) {
         peers.to_string(),
     )
     .unwrap();
-    let keys = target.keys(baoctl::platform::SecretName::Unseal).unwrap();
+    let keys = target.keys(baoctl_platform::SecretName::Unseal).unwrap();
     assert!(keys::unseals(target, "openbao-0", &keys));
 }
 
@@ -270,7 +270,7 @@ fn full_damaged_entry_of_the_only_store_is_given_up_by_its_own_flag() {
         bytes[at + 30] ^= u8::from(bytes[at..].starts_with(name));
     }
     fs::write(&store, bytes).unwrap();
-    let keys = target.keys(baoctl::platform::SecretName::Unseal).unwrap();
+    let keys = target.keys(baoctl_platform::SecretName::Unseal).unwrap();
     assert!(keys::unseals(&target, "openbao-0", &keys));
     target.leader();
     let check = assert_verdict(&target, 5, "clients are served");
@@ -395,7 +395,7 @@ fn full_writes_of_an_old_server_are_given_up_only_by_their_flag_whatever_its_sta
         refusal.expect_code(5).expect_words(&[words]);
         refusal
     };
-    let keys = target.keys(baoctl::platform::SecretName::Unseal).unwrap();
+    let keys = target.keys(baoctl_platform::SecretName::Unseal).unwrap();
     assert!(keys::unseals(&target, "openbao-0", &keys));
     put(&target, "of-the-old-server");
     assert_verdict(
@@ -520,7 +520,7 @@ fn full_dead_mount_large_files_and_an_older_version_are_named() {
     }
     let restart_on = |version| {
         install(&target, version);
-        let keys = target.keys(baoctl::platform::SecretName::Unseal).unwrap();
+        let keys = target.keys(baoctl_platform::SecretName::Unseal).unwrap();
         assert!(keys::unseals(&target, "openbao-0", &keys));
     };
     restart_on("2.7.2");

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use baoctl::platform::SecretName;
+use baoctl_platform::SecretName;
 
 use super::*;
 use crate::seals::Seal;

@@ -3,9 +3,9 @@
 use std::fs;
 use std::time::Duration;
 
-use baoctl::bao::Node;
-use baoctl::platform::SecretName;
-use baoctl::platform::prelude::*;
+use baoctl_bao::Node;
+use baoctl_platform::SecretName;
+use baoctl_platform::prelude::*;
 use serde_json::{Value, json};
 
 use super::mounts::{add_sealed_namespace, static_seal};
@@ -131,7 +131,7 @@ fn full_kept_writes_of_another_leader_survive_a_kill_in_each_step() {
                 "{code} in round {round}: {}",
                 target.run(&["status"]).out
             );
-            if baoctl::journal::read(&target.journal())
+            if baoctl_core::journal::read(&target.journal())
                 .unwrap()
                 .ended_at()
                 .is_some()
@@ -286,7 +286,12 @@ fn full_writes_are_kept_after_more_voters_new_keys_and_a_new_seal() {
         target.path("now.snap"),
     );
     let node = target.node(&target.leader());
-    wait(node.save_snapshot(&target.token().into(), &now, &baoctl::model::SilentMeter)).unwrap();
+    wait(node.save_snapshot(
+        &target.token().into(),
+        &now,
+        &baoctl_core::model::SilentMeter,
+    ))
+    .unwrap();
     let [before, now] = [&before, &now].map(|it| it.to_str().unwrap());
     baoctl(&[
         "snapshot",

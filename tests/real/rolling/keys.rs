@@ -5,8 +5,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 
-use baoctl::bao::Keys;
-use baoctl::platform::SecretName;
+use baoctl_bao::Keys;
+use baoctl_platform::SecretName;
 use secrecy::ExposeSecret;
 
 use super::*;

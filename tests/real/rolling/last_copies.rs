@@ -103,7 +103,7 @@ fn full_cleanup_keeps_a_store_of_a_lost_journal_and_the_copy_of_a_lost_source() 
     assert!(kept.iter().any(|it| has_secret(it, "later", &keys)));
     assert!(kept.iter().any(|it| it.ends_with(format!(
         "kept-{}-final.tar",
-        baoctl::journal::read(&target.journal()).unwrap().header().unwrap().run
+        baoctl_core::journal::read(&target.journal()).unwrap().header().unwrap().run
     ))));
 }
 
@@ -168,7 +168,7 @@ fn cleanup_removes_nothing_while_an_entry_is_damaged_or_no_cluster_serves() {
     }
     fs::write(&store, bytes).unwrap();
     run(&target, &CLEANUP).expect_code(5);
-    let shares = target.keys(baoctl::platform::SecretName::Unseal).unwrap();
+    let shares = target.keys(baoctl_platform::SecretName::Unseal).unwrap();
     assert!(keys::unseals(&target, FIRST, &shares));
     target.leader();
     let (keys, own) = (target.keys_file(""), target.work().join("run/final.tar"));

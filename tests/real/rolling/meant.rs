@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use baoctl::platform::SecretName;
+use baoctl_platform::SecretName;
 use secrecy::ExposeSecret;
 
 use super::*;

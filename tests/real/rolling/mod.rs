@@ -21,8 +21,8 @@ mod without_token;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use baoctl::bao::{Node, SealStatus};
-use baoctl::platform::prelude::*;
+use baoctl_bao::{Node, SealStatus};
+use baoctl_platform::prelude::*;
 use serde_json::{Value, json};
 
 use crate::behaviour::armed;

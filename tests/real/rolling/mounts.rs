@@ -20,7 +20,7 @@ fn add_plugin_directory(target: &TestTarget) {
     let mut topology: Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
     topology["seal"] = json!(format!("plugin_directory = \"{}\"\n", directory.display()));
     fs::write(&file, topology.to_string()).unwrap();
-    let keys = target.keys(baoctl::platform::SecretName::Unseal).unwrap();
+    let keys = target.keys(baoctl_platform::SecretName::Unseal).unwrap();
     for member in members(target) {
         restart(target, &member).unwrap();
         let (node, limit) = (target.node(&member), Duration::from_mins(1));

@@ -169,7 +169,7 @@ fn full_old_majority_that_returns_cannot_overwrite_the_repaired_cluster() {
             .raft_applied_index
     };
     let repaired = index("openbao-0");
-    let keys = target.keys(baoctl::platform::SecretName::Unseal).unwrap();
+    let keys = target.keys(baoctl_platform::SecretName::Unseal).unwrap();
     for member in lost {
         kill(&target, member);
         fs::remove_dir_all(data(&target, member)).unwrap();

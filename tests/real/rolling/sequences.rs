@@ -3,10 +3,10 @@
 use std::fs;
 use std::path::Path;
 
-use baoctl::bao::Keys;
-use baoctl::model::SilentMeter;
-use baoctl::platform::SecretName;
-use baoctl::storage::SnapshotReader;
+use baoctl_bao::Keys;
+use baoctl_core::model::SilentMeter;
+use baoctl_platform::SecretName;
+use baoctl_storage::SnapshotReader;
 use secrecy::ExposeSecret;
 
 use super::keys::{read_keys, unseals};

@@ -3,9 +3,9 @@
 use itertools::Itertools;
 
 use super::{Flow, MachineState, Next, Planner, Run, Verb};
-use crate::context::GONE;
-use crate::model::{RemoteCaller, quote};
 use crate::session::CommandError;
+use baoctl_checks::context::GONE;
+use baoctl_core::model::{RemoteCaller, quote};
 
 /// Returns the usual `node_id` of a machine: its name without user and domain. An address has none.
 fn guess_node_id(machine: &str) -> Option<&str> {

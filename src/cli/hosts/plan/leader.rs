@@ -1,7 +1,7 @@
 //! `backup` and `rotate-keys`, which one machine does for the whole cluster.
 
 use super::{Flow, Planner, Verb};
-use crate::model::quote;
+use baoctl_core::model::quote;
 
 impl Planner<'_> {
     fn find_leader(&self) -> Flow<usize> {

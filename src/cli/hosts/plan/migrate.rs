@@ -2,10 +2,10 @@
 
 use super::{CallKind, DRY_RUN, Decision, Flow, Next, Planner, Run, Verb, require_success};
 use crate::cli::hosts::flags::OF_FIRST;
-use crate::context::{Cure, Problem};
-use crate::operation::{RunKind, command_of};
-use crate::platform::standbys::{CONSISTENT_READS, DROPPED, ONE_FILE, STANDBY_READS};
 use crate::session::{CommandError, Exit};
+use baoctl_actions::operation::{RunKind, command_of};
+use baoctl_checks::context::{Cure, Problem};
+use baoctl_platform::standbys::{CONSISTENT_READS, DROPPED, ONE_FILE, STANDBY_READS};
 
 /// The flags that say what becomes of the writes of clients.
 const OF_WRITES: [&str; 3] = ["lose-writes", "export", "keep-writes"];

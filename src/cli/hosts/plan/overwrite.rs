@@ -4,8 +4,8 @@ use super::migrate::FIRST;
 use super::restore::RESTORE;
 use super::{Flow, Next, Planner, Run, Verb};
 use crate::cli::hosts::flags::OF_FIRST;
-use crate::context::{GIVE_UP_DATA, GONE, OVERWRITE};
-use crate::model::UNTIL_ACTION;
+use baoctl_checks::context::{GIVE_UP_DATA, GONE, OVERWRITE};
+use baoctl_core::model::UNTIL_ACTION;
 
 impl Planner<'_> {
     /// True if the command starts, continues or undoes a restore over data.

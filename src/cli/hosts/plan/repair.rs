@@ -3,13 +3,13 @@
 use itertools::Itertools;
 
 use super::{Flow, Next, Planner, Status};
-use crate::context::{
+use crate::session::{CommandError, Exit};
+use baoctl_actions::operation::{RunKind, command_of};
+use baoctl_checks::context::{
     Diagnosis, EXAMINE_MEMBERS, Error, FROM_BACKUP, GONE, LOSE_ENTRIES, LOSE_WRITES, Problem,
     Remedy, RunArguments, Situation, Survey, TOKEN_OUT, diagnose,
 };
-use crate::model::UNTIL_ACTION;
-use crate::operation::{RunKind, command_of};
-use crate::session::{CommandError, Exit};
+use baoctl_core::model::UNTIL_ACTION;
 
 const REPAIR: &str = command_of(RunKind::Repair).name;
 

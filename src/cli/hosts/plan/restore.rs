@@ -4,7 +4,7 @@ use super::migrate::FIRST;
 use super::{Flow, Next, Planner, Verb};
 use crate::cli::hosts::flags::OF_FIRST;
 use crate::cli::hosts::ssh::SENT_SNAPSHOT;
-use crate::operation::{RunKind, command_of};
+use baoctl_actions::operation::{RunKind, command_of};
 
 pub(super) const RESTORE: &str = command_of(RunKind::Restore).name;
 

@@ -1,7 +1,7 @@
 //! `upgrade` and `migrate-seal` on several machines: in rounds, and in each the leader last.
 
 use super::{Flow, Next, Planner, Run, Status, Verb};
-use crate::model::{Syntax, UNTIL_ACTION};
+use baoctl_core::model::{Syntax, UNTIL_ACTION};
 
 /// The kind of action that ends each round. No member restarts before every trial has passed.
 ///

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::*;
 use crate::cli::hosts::flags::{ANSWERS, OUTPUT, OWN};
 use crate::cli::{Cli, check_command_line};
-use crate::model::Reach;
+use baoctl_core::model::Reach;
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
 const CLUSTER: &str = "migrate-raft:done join:done join:done";

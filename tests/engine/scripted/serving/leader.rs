@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use baoctl::bao::Leader;
+use baoctl_bao::Leader;
 use tokio::time::Instant;
 
 use super::{NEW_VERSION, OLD_VERSION};

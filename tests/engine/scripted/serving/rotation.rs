@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use baoctl::bao::{Rotation, RotationCall};
-use baoctl::context::Keys;
+use baoctl_bao::{Rotation, RotationCall};
+use baoctl_checks::context::Keys;
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 use tokio::time::Instant;

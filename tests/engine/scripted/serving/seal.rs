@@ -2,9 +2,9 @@
 //!
 //! Source: `adjustForSealMigration`, `unsealFragment` and `migrateSeal` in `vault/core.go`.
 
-use baoctl::bao::SealStatus;
-use baoctl::model::StorageKind;
-use baoctl::platform::SecretName;
+use baoctl_bao::SealStatus;
+use baoctl_core::model::StorageKind;
+use baoctl_platform::SecretName;
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 use tokio::time::Instant;

@@ -1,9 +1,9 @@
 //! The version and the seal of the release. Running servers keep theirs.
 
 use async_trait::async_trait;
-use baoctl::journal::Armed;
-use baoctl::model::{Finding, Meter};
-use baoctl::platform::{
+use baoctl_core::journal::Armed;
+use baoctl_core::model::{Finding, Meter};
+use baoctl_platform::{
     NewSeal, Result, SealStage, ServerChange, ServerSettings, SwitchPlan, TransitAccess,
 };
 use serde_json::{Value, json};

@@ -1,0 +1,82 @@
+//! Compares every entry of a new member with the cluster that it joined.
+
+use std::collections::BTreeMap;
+
+use super::prelude::*;
+use super::support::parity::replication::{StoreDigests, check_replication};
+use super::support::voters::advance_index;
+use baoctl_bao::Node;
+
+/// See [`super::ActionSpec::CompareMembers`].
+pub struct CompareMembers;
+
+#[async_trait]
+impl Action for CompareMembers {
+    fn applies(&self, ctx: &Context) -> bool {
+        !ctx.is_repair() || ctx.cluster_address.is_some()
+    }
+
+    fn title(&self, _: &Context) -> String {
+        "compare every entry with the cluster's".to_owned()
+    }
+
+    async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
+        if !self.applies(ctx) {
+            return Ok(Vec::new());
+        }
+        let (first, at) = (ctx.first()?, &ctx.cluster()?.api);
+        Ok(calls![
+            "{at}: PUT sys/wrapping/wrap, valid for one second",
+            "{at} and {first}: GET sys/storage/raft/snapshot",
+        ])
+    }
+
+    async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        if !self.applies(ctx) {
+            return Ok(Observation::NotApplicable(
+                "no other machine is named".to_owned(),
+            ));
+        }
+        Ok(Observation::of_fact(ctx, evidence))
+    }
+
+    async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
+        let (first, token) = (ctx.first()?, ctx.find_source_keys().await?.token);
+        let (node, cluster) = (ctx.node(&first)?, connect_cluster(ctx.cluster()?)?);
+        advance_index(&cluster, &token, &armed).await?;
+        let before = StoreDigests::read(ctx, &cluster, &token).await?;
+        let mut own = StoreDigests::read_follower(ctx, &cluster, node.as_ref(), &token).await?;
+        if own.is_none() {
+            own = StoreDigests::copy(ctx, &first).await?;
+        }
+        let mut counts = None;
+        if let Some(own) = &own {
+            let next = "The cluster is not affected: roll this member back and let it join again";
+            let (older, newer) = ((&cluster as &dyn Node, &before), (node.as_ref(), own));
+            counts = check_replication(ctx, older, newer, &token, next, &armed).await?;
+        }
+        let Some(counts) = counts else {
+            let summary = format!(
+                "{first} has applied the cluster's Raft index; as a standby it gives no snapshot"
+            );
+            let changes = LaterChanges {
+                by_index: vec![first],
+                ..LaterChanges::default()
+            };
+            return Ok(Evidence::new(summary).with(&changes).into());
+        };
+        let entries = counts.identical + counts.written;
+        let by_voter = BTreeMap::from([(first, counts)]);
+        Ok(evidence(&EntryComparison { by_voter, entries }).into())
+    }
+}
+
+fn evidence(compared: &EntryComparison) -> Evidence {
+    let written = compared.by_voter.values().map(|counts| counts.written);
+    Evidence::new(format!(
+        "{} entries: none missing, none different; {} changed while they were compared",
+        compared.entries,
+        written.sum::<u64>()
+    ))
+    .with(compared)
+}

@@ -1,0 +1,70 @@
+//! What a person does: an answer before the run continues, or a manual step.
+
+use super::prelude::*;
+use baoctl_core::event::Confirmation;
+
+/// See [`super::ActionSpec::Pause`].
+pub struct Pause {
+    /// The question.
+    pub question: String,
+    /// True if `--yes` answers it.
+    pub skippable: bool,
+}
+
+#[async_trait]
+impl Action for Pause {
+    fn is_foreign(&self) -> bool {
+        true
+    }
+
+    fn asks(&self, _: &Context) -> Option<(&str, Confirmation)> {
+        let confirmation = if self.skippable {
+            Confirmation::YesNo
+        } else {
+            Confirmation::InPerson
+        };
+        Some((&self.question, confirmation))
+    }
+
+    fn title(&self, _: &Context) -> String {
+        format!("ask: {}", self.question)
+    }
+
+    async fn describe(&self, _: &Context) -> Result<Vec<String>> {
+        Ok(vec![format!("ask: {}", self.question)])
+    }
+
+    async fn observe(&self, _: &Context) -> Result<Observation> {
+        Ok(Observation::Pending)
+    }
+
+    async fn apply(&self, _: &Context, _: Armed) -> Result<Outcome> {
+        Ok(Evidence::new("answered with yes").into())
+    }
+}
+
+/// See [`super::ActionSpec::Part`].
+pub struct Part(pub String);
+
+#[async_trait]
+impl Action for Part {
+    fn applies(&self, _: &Context) -> bool {
+        false
+    }
+
+    fn title(&self, _: &Context) -> String {
+        format!("manual step `{}`", self.0)
+    }
+
+    async fn describe(&self, _: &Context) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+
+    async fn observe(&self, _: &Context) -> Result<Observation> {
+        Ok(Observation::NotApplicable("baoctl leaves it out".into()))
+    }
+
+    async fn apply(&self, _: &Context, _: Armed) -> Result<Outcome> {
+        bail!("a manual step changes nothing")
+    }
+}

@@ -1,0 +1,191 @@
+//! The cures that replace no store: the release on Raft again, a start, an unseal and a restart.
+
+use std::collections::BTreeMap;
+
+use tokio::time::timeout;
+
+use crate::action::prelude::*;
+use crate::action::support::rolling::open_server;
+use baoctl_bao::SealStatus;
+
+/// Time for a member to start and be unsealed.
+const OPEN_LIMIT: Duration = Duration::from_mins(2);
+
+/// Gives a release that was set back its configuration on Raft. Returns the operator's task.
+pub(super) async fn return_to_raft(ctx: &Context, armed: &Armed) -> Result<Option<String>> {
+    let Some(repairs) = ctx.platform.repairs() else {
+        return Ok(None);
+    };
+    if !is_set_back(ctx).await? {
+        return Ok(None);
+    }
+    let (plan, first) = (repairs.plan_return_to_raft().await?, ctx.first()?);
+    let is_down = !ctx.reports(&first, |_| true).await?;
+    ctx.note(
+        Level::Warn,
+        format!("the release was set back by {}: {}", plan.cause, plan.task),
+    );
+    let mut task = plan.task;
+    if let Err(error) = repairs.return_to_raft(armed).await {
+        // helm writes all that it may. Another version of the chart also changes objects outside the namespace.
+        let now = ctx.platform.release().await?;
+        if now.storage != StorageKind::Raft || Some(now.replicas) != plan.replicas {
+            return Err(error.into());
+        }
+        ctx.note(
+            Level::Warn,
+            format!("the servers are configured for Raft again, but {error}"),
+        );
+        task = format!(
+            "repeat `{}`, which has failed in part. Then {task}",
+            plan.call.unwrap_or_default()
+        );
+    }
+    // A pod that has ended on the old storage would wait for its next try.
+    if is_down && ctx.platform.has_controller() {
+        ctx.platform.restart_server(&first, armed).await?;
+    }
+    Ok(Some(task))
+}
+
+/// Gives the old data the lock of its migration again, once its writes are given up and no server has it.
+pub(super) async fn lock_old_data(ctx: &Context, armed: &Armed) -> Result<()> {
+    let (first, migration) = (ctx.first()?, ctx.arguments.history.migration);
+    let Some(run) = migration.filter(|_| ctx.arguments.loses_writes) else {
+        return Ok(());
+    };
+    let is_old = |it: &SealStatus| it.storage_type != StorageKind::Raft.name();
+    if ctx.reports(&first, is_old).await? || !own_lock::has_unlocked_data(ctx).await? {
+        return Ok(());
+    }
+    let lock = own_lock::encode_lock_of(run);
+    ctx.platform
+        .write_entry(&first, own_lock::KEY, &lock, armed)
+        .await?;
+    let message = format!(
+        "what {first} has written to its old storage is not on Raft. It stays in the old data directory, which has its \
+         migration lock again"
+    );
+    ctx.note(Level::Warn, message);
+    Ok(())
+}
+
+/// Restarts a member, and leaves it sealed. An orderly shutdown may wait for ever.
+pub(super) async fn restart(ctx: &Context, member: &str, why: &str, armed: &Armed) -> Result<()> {
+    ctx.note(Level::Info, format!("{why}: restarting it"));
+    if !ctx.platform.force_restart(member, armed).await? {
+        ctx.platform.restart_server(member, armed).await?;
+    }
+    Ok(())
+}
+
+/// Restarts the members that hang, or that run on the old storage or with an outdated seal.
+pub(super) async fn restart_stuck(ctx: &Context, armed: &Armed) -> Result<()> {
+    let waiting = ctx.arguments.history.waiting.as_ref();
+    for it in Survey::observe_servers(ctx).await?.members {
+        // A leader with the old seal takes no member with the new one.
+        let leads = it.process == ProcessState::Active;
+        let is_in_the_way = waiting.is_some_and(|run| leads || run.new_seal.is_none());
+        let seals = ctx.find_coming_seal().zip(it.status.as_ref());
+        let stays_sealed =
+            seals.is_some_and(|(new, own)| own.sealed && !own.migration && own.kind != new);
+        let restarted = match it.find_old_storage() {
+            _ if ctx.list_gone().contains(&it.name) => continue,
+            // A container that only restarts keeps the old arguments.
+            Some(_) => ctx
+                .platform
+                .restart_server(&it.member, armed)
+                .await
+                .map_err(Into::into),
+            None if it.is_hung => {
+                restart(ctx, &it.member, &format!("{} hangs", it.name), armed).await
+            }
+            None if stays_sealed || it.is_unsealed() && it.status.is_none() && is_in_the_way => {
+                let why = format!("{} has another seal than the data", it.name);
+                restart(ctx, &it.member, &why, armed).await
+            }
+            None => continue,
+        };
+        if let Err(error) = restarted {
+            ctx.note(
+                Level::Warn,
+                format!("{} does not restart: {error}", it.name),
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Starts and unseals the members. Returns the fault of each that is `known` to have one, or with which that fails.
+pub(super) async fn open_members(
+    ctx: &Context,
+    known: &BTreeMap<String, Breakage>,
+    armed: &Armed,
+) -> Result<BTreeMap<String, Breakage>> {
+    let (platform, keys) = (&ctx.platform, ctx.find_source_keys().await?);
+    let (is_ordered, mut broken) = (platform.has_ordered_start().await?, BTreeMap::new());
+    for member in platform.members() {
+        let name = platform.node_id(&member)?;
+        if let Some(fault) = known.get(&name) {
+            broken.insert(name, fault.clone());
+            continue;
+        }
+        let can_start = !is_ordered || broken.is_empty();
+        let open = open_member(ctx, &member, can_start, &keys, armed);
+        let fault = match timeout(OPEN_LIMIT, open).await {
+            Ok(Ok(None)) => continue,
+            Ok(Ok(Some(fault))) => fault,
+            Ok(Err(error @ Error::Platform(baoctl_platform::Error::Cluster { .. }))) => {
+                return Err(error);
+            }
+            Ok(Err(error)) => Breakage::Other(error.to_string()),
+            Err(_) => Breakage::Other("it does not start, or stays sealed".to_owned()),
+        };
+        broken.insert(name, fault);
+    }
+    Ok(broken)
+}
+
+/// Starts and unseals a member, unless it has a fault that a repair knows.
+async fn open_member(
+    ctx: &Context,
+    member: &str,
+    can_start: bool,
+    keys: &Keys,
+    armed: &Armed,
+) -> Result<Option<Breakage>> {
+    let platform = &ctx.platform;
+    if platform.instance(member).await?.is_none() {
+        if !can_start {
+            return Ok(Some(Breakage::NotTried));
+        }
+        if !platform.has_controller() && !platform.volume(member).await?.raft_files {
+            return Ok(Some(Breakage::NoStore));
+        }
+    }
+    // One that runs may be starting, or about to end again.
+    if !ctx.reports(member, |_| true).await? {
+        platform.start_server(member, armed).await?;
+    }
+    if ctx.reports(member, |it| !it.initialized).await? {
+        return Ok(Some(Breakage::Empty));
+    }
+    let is_migrating = ctx.find_coming_seal().is_some() && !keys.shares.is_empty();
+    match open_server(ctx, ctx.node(member)?.as_ref(), keys, is_migrating, armed).await {
+        Err(Error::Node(error)) if error.is_awaiting_data() => Ok(Some(Breakage::Joining)),
+        opened => opened.map(|()| None),
+    }
+}
+
+/// Unseals these members, which run.
+pub async fn unseal_members(
+    ctx: &Context,
+    members: &[String],
+    keys: &Keys,
+    armed: &Armed,
+) -> Result<()> {
+    for member in members {
+        open_server(ctx, ctx.node(member)?.as_ref(), keys, false, armed).await?;
+    }
+    Ok(())
+}

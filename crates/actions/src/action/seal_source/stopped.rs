@@ -1,0 +1,73 @@
+//! A server that was down before the run: nothing is sealed, and it must not serve again.
+
+use super::shared::{check_can_seal, evidence, observe_unsealed, with_stop};
+use crate::action::prelude::*;
+use crate::action::support::cluster::clear_followers;
+use baoctl_checks::context::sealed_source::SealedData;
+
+const AS_BEFORE: &str = "does not serve the old data, as before the run";
+
+pub(super) struct KeepStopped;
+
+#[async_trait]
+impl Action for KeepStopped {
+    fn title(&self, ctx: &Context) -> String {
+        let first = ctx.first().unwrap_or_default();
+        format!("check that {first} still serves no client")
+    }
+
+    async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
+        let first = ctx.first()?;
+        let mut calls = calls!["{first}: GET sys/seal-status, if it runs"];
+        if ctx.auto_seal().is_none() {
+            calls.extend(calls!["{first}: read mounts, auth methods, policies and audit devices from the data directory"]);
+        }
+        with_stop(ctx, calls)
+    }
+
+    async fn read_before(&self, ctx: &Context) -> Result<Evidence> {
+        if ctx.auto_seal().is_some() {
+            return Ok(Evidence::default());
+        }
+        let (keys, source) = (ctx.find_source_keys().await?, ctx.fact::<Source>()?);
+        let data = SealedData::open(ctx, &keys, source.threshold).await?;
+        Ok(Evidence::default().with(&data.read_configuration().await?))
+    }
+
+    async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        let found = observe_unsealed(ctx).await?;
+        if found != Observation::Pending || ctx.find::<SealedSource>().is_none() {
+            return Ok(found);
+        }
+        let summary = format!("{} {AS_BEFORE}", ctx.first()?);
+        Ok(Observation::Done(evidence(ctx, summary).await?))
+    }
+
+    async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
+        let first = ctx.first()?;
+        check_can_seal(ctx, 1).await?;
+        if ctx.platform.stops_sealed_source() {
+            // It may crash and restart all the time, or a script may unseal it.
+            ctx.platform.stop_server(&first, &armed).await?;
+        }
+        Ok(evidence(ctx, format!("{first} {AS_BEFORE}")).await?.into())
+    }
+
+    fn describe_undo(&self, _: &Context) -> Result<Vec<String>> {
+        Ok(calls![
+            "each follower: move its Raft files aside, if it has some"
+        ])
+    }
+
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+        if ctx.state.count_intents("switch-to-raft") > 0 {
+            clear_followers(ctx, &ctx.followers(), &armed).await;
+        }
+        let state = if ctx.platform.stops_sealed_source() {
+            "is stopped, and did not serve the old data before the run either"
+        } else {
+            AS_BEFORE
+        };
+        Ok(format!("{} {state}", ctx.first()?))
+    }
+}

@@ -1,0 +1,55 @@
+//! A copy of the data directory while its server runs.
+
+use super::run_files::{convert_options, open_run_file};
+use super::source::read_manifest;
+use super::stopwatch::Stopwatch;
+use crate::action::prelude::*;
+use baoctl_core::files::hash_file;
+use baoctl_storage::{DataSource, SourceState};
+
+/// Copies the live data directory to `NAME.tar` and converts that to `NAME.snap`.
+///
+/// `write_values` also writes the digests of the values. The outage will consist of the same work:
+/// the timings are those of its estimate.
+pub async fn copy_live_data(ctx: &Context, name: &str, write_values: bool) -> Result<Backup> {
+    let ctx = &ctx.of_source();
+    let (platform, first, meter) = (&ctx.platform, ctx.first()?, ctx.meter.clone());
+    let tar = ctx.file(&format!("{name}.tar"));
+    let again = ctx.file(&format!("{name}-again.tar"));
+    if ctx.has_external_storage() {
+        // It makes the copy that the archive reads.
+        read_manifest(ctx, SourceState::Live).await?;
+    }
+    let mut timings = Timings::default();
+    let mut watch = Stopwatch::start();
+    platform.read_entry(&first, own_lock::KEY).await?;
+    timings.read_entry = watch.lap();
+    // It comes first: the outage finds the files in the page cache too.
+    platform.archive_data(&first, &tar, meter.as_ref()).await?;
+    watch.lap();
+    read_manifest(ctx, SourceState::Live).await?;
+    timings.manifest = watch.lap();
+    let copied = platform.copy_data(&first, SourceState::Live, Some(&tar), &again, &*meter);
+    copied.await?;
+    timings.copy = (watch.lap() - timings.manifest).max(0.0);
+    let _ = std::fs::remove_file(&again);
+    let mut options = convert_options(ctx, SourceState::Live);
+    options.write_values = write_values;
+    blocking(move || -> Result<Backup> {
+        let mut watch = Stopwatch::start();
+        // A conversion is the strictest way to read the copy: it decodes each entry.
+        let data = DataSource::Tar(Box::new(open_run_file(&tar)?));
+        let snapshot = tar.with_extension("snap");
+        let converted = baoctl_storage::convert_data(data, &snapshot, &options, meter.as_ref())?;
+        timings.convert = watch.lap();
+        timings.entries = converted.entries;
+        Ok(Backup {
+            timings,
+            sha256: hash_file(&tar)?,
+            bytes: tar.metadata().map_or(0, |meta| meta.len()),
+            archive: tar,
+            entries: converted.entries,
+        })
+    })
+    .await
+}

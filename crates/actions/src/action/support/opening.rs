@@ -1,0 +1,71 @@
+//! Opens the snapshots of running members with the operator's shares.
+
+use std::path::{Path, PathBuf};
+
+use crate::action::prelude::*;
+use baoctl_checks::check::SnapshotFile;
+use baoctl_core::files::remove_file;
+use baoctl_storage::barrier::BarrierError;
+
+/// Reads a snapshot to its end.
+pub async fn read_file(ctx: &Context, path: PathBuf) -> Result<SnapshotFile> {
+    let meter = ctx.meter.clone();
+    blocking(move || SnapshotFile::read(&path, meter.as_ref())).await
+}
+
+/// Saves a snapshot of a member as [`CLUSTER_SNAPSHOT`], and reads it. The caller removes the file.
+///
+/// Of a standby that never gives one it copies the store. If that fails too, the error is the redirect.
+pub async fn save_member(ctx: &Context, member: &str, keys: &Keys) -> Result<SnapshotFile> {
+    let (node, path) = (ctx.node(member)?, ctx.file(CLUSTER_SNAPSHOT));
+    ctx.meter.waiting(&format!("the snapshot of {member}"));
+    if let Err(error) = node
+        .save_snapshot(&keys.token, &path, ctx.meter.as_ref())
+        .await
+    {
+        if !matches!(error, baoctl_bao::Error::Redirected { .. })
+            || ctx.has_standby_reads(member).await?
+        {
+            return Err(error.into());
+        }
+        if let Err(why) = ctx.save_running_store(member, &path).await {
+            ctx.note(Level::Warn, why.to_string());
+            return Err(error.into());
+        }
+    }
+    read_file(ctx, path).await
+}
+
+/// Reads a snapshot of a member, and keeps no file.
+pub async fn read_member(ctx: &Context, member: &str, keys: &Keys) -> Result<SnapshotFile> {
+    let read = save_member(ctx, member, keys).await;
+    remove_file(&ctx.file(CLUSTER_SNAPSHOT))?;
+    read
+}
+
+/// True if a snapshot has unseal shares, and these are not them.
+pub fn is_closed_to(snapshot: &SnapshotFile, keys: &Keys) -> bool {
+    matches!(snapshot.open(keys), Err(BarrierError::WrongShares(_)))
+}
+
+/// True if the operator's shares open this file, and its `core/shamir-kek` has another key.
+pub async fn has_retired_key(ctx: &Context, file: &Path, keys: &Keys) -> Result<bool> {
+    Ok(!keys.shares.is_empty() && {
+        let opened = read_file(ctx, file.to_owned()).await?.open(keys);
+        opened.is_ok_and(|it| it.has_retired_key)
+    })
+}
+
+/// Refuses shares that would not unseal a member, before one stops: they may have been rotated.
+///
+/// A cluster that gives no snapshot is no reason to refuse: the restart may be what repairs it.
+pub async fn check_shares_are_valid(ctx: &Context, member: &str, keys: &Keys) -> Result<()> {
+    let snapshot = read_member(ctx, member, keys).await;
+    ensure!(
+        !snapshot.is_ok_and(|it| is_closed_to(&it, keys)),
+        Remedy::OtherKeys,
+        "the shares do not open the snapshot of {member}, so a member would stay sealed after its restart. No member \
+         was stopped: give today's shares with --keys-file"
+    );
+    Ok(())
+}

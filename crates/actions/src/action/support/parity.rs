@@ -1,0 +1,105 @@
+//! Compares the entries of the new cluster with those of the source.
+
+pub mod exact;
+pub mod replication;
+
+use self::exact::open_list;
+use self::replication::StoreDigests;
+use super::run_files::SealedCopyFiles;
+use crate::action::prelude::*;
+use baoctl_core::model::ParityCounts;
+use baoctl_storage::barrier::UNSEAL_KEYS;
+use baoctl_storage::changes::{Changes, MountPaths};
+use baoctl_storage::{Parity, ParityOptions};
+
+/// Engines that write to their storage by themselves: rotation, tidying, periodic work.
+const SELF_WRITING_ENGINES: [&str; 7] = [
+    "database",
+    "pki",
+    "ldap",
+    "openldap",
+    "rabbitmq",
+    "kubernetes",
+    "ssh",
+];
+
+/// Entries that a server encrypts again at its unseal, if the key of its seal was rotated.
+const OF_THE_SEAL: [&str; 2] = [UNSEAL_KEYS, "core/recovery-key"];
+
+/// Returns the counts of a comparison.
+pub fn parity_counts(parity: &Parity) -> ParityCounts {
+    ParityCounts {
+        identical: parity.identical,
+        rewritten: parity.rewritten.total,
+        new: parity.new.total,
+        volatile: parity.volatile.total,
+        written: parity.written.total,
+        deleted: parity.deleted.total,
+        expired: parity.expired.total,
+        missing: parity.missing.total,
+        unexplained: parity.unexplained.total,
+    }
+}
+
+/// Finds the reason for each difference between the source and a store.
+pub async fn classify_entries(
+    ctx: &Context,
+    store: &StoreDigests,
+    configuration: &Configuration,
+    served: bool,
+) -> Result<Parity> {
+    let mut volatile_prefixes =
+        configuration.prefixes(|_, mount| SELF_WRITING_ENGINES.contains(&mount.kind.as_str()));
+    if ctx.auto_seal().is_some() {
+        volatile_prefixes.extend(OF_THE_SEAL.map(str::to_owned));
+    }
+    let options = ParityOptions {
+        volatile_prefixes,
+        cubbyholes: configuration.prefixes(|path, _| path == "cubbyhole/"),
+        served,
+    };
+    let (mut source, mut found) = (open_list(&SealedCopyFiles::of(ctx).values)?, store.open()?);
+    blocking(move || baoctl_storage::parity(&mut source, &mut found, &options)).await
+}
+
+/// Counts the differences between the source and a store by mount.
+pub async fn count_changes(
+    ctx: &Context,
+    store: &StoreDigests,
+    configuration: &Configuration,
+) -> Result<Changes> {
+    let (mut source, mut found) = (open_list(&SealedCopyFiles::of(ctx).values)?, store.open()?);
+    let mounts = mount_paths(configuration);
+    blocking(move || Changes::find(&mut source, &mut found, &mounts, &|_| true)).await
+}
+
+/// Names the mounts and auth methods of all namespaces.
+fn mount_paths(configuration: &Configuration) -> MountPaths {
+    let mut paths = MountPaths::new();
+    for scope in configuration.scopes() {
+        for (stored, route, mount) in scope.list_mounts() {
+            let name = format!("{}{route} ({})", scope.path, mount.kind);
+            paths.insert(format!("{stored}/"), name);
+        }
+    }
+    paths
+}
+
+/// Returns the configuration of the source.
+///
+/// For a snapshot it is the new leader's: the rows of its tables are among the compared entries.
+pub async fn source_configuration(
+    ctx: &Context,
+    leader: &str,
+    token: &SecretString,
+) -> Result<Configuration> {
+    if let Some(configuration) = ctx.find::<Configuration>() {
+        return Ok(configuration);
+    }
+    let node = ctx.node(leader)?;
+    let mut found = read_tables(node.as_ref(), token).await?;
+    if ctx.fact::<Source>()?.namespaces > 0 {
+        found.namespaces = read_namespaces_with(node.as_ref(), token, true).await?;
+    }
+    Ok(found)
+}

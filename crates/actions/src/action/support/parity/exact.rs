@@ -1,0 +1,124 @@
+//! Compares the new store with the sealed source, before any server is unsealed on it.
+//!
+//! Nothing can have written to either, so every difference is a defect of the copy.
+
+use std::collections::BTreeSet;
+use std::io::BufReader;
+use std::path::Path;
+
+use super::mount_paths;
+use crate::action::prelude::*;
+use crate::action::support::run_files::{SealedCopyFiles, open_run_file};
+use baoctl_core::files::remove_file;
+use baoctl_storage::barrier::offline::EntryEdits;
+use baoctl_storage::changes::Changes;
+use baoctl_storage::key::TEMP_SUFFIX;
+use baoctl_storage::raft_store::{list_store, read_store};
+use baoctl_storage::snapshot::{RAFT_TLS, SnapshotDigests, merge_digests};
+use baoctl_storage::{Digest, DigestReader, DigestSource, SnapshotReader};
+
+const NEXT: &str = "No server was unsealed on it, and nothing is lost: `baoctl resume` copies the \
+                    data again, and `baoctl rollback` undoes the run";
+
+/// Refuses the Raft store of a stopped member unless it has exactly the source's entries.
+pub async fn check_migrated_store(ctx: &Context, member: &str) -> Result<ExactCopy> {
+    ctx.meter.waiting("the entries of the new store");
+    let (scratch, meter) = (ctx.file(CLUSTER_SNAPSHOT), ctx.meter.as_ref());
+    let listed = ctx.platform.list_raft_store(member, &scratch, meter);
+    let entries = listed.await?;
+    let check = prepare_check(ctx, format!("the new store of {member}"), BTreeSet::new())?;
+    blocking(move || check(&mut entries.digests())).await
+}
+
+/// Refuses a store on this machine unless it has exactly the source's entries, with these edits.
+pub(in crate::action) async fn check_written_store(
+    ctx: &Context,
+    store: &Path,
+    edits: EntryEdits,
+) -> Result<ExactCopy> {
+    let (name, store) = (store.display().to_string(), store.to_owned());
+    let check = prepare_check(ctx, name.clone(), edits.keys().cloned().collect())?;
+    blocking(move || {
+        if !edits.is_empty() {
+            let found = list_store(&store)?;
+            for (key, value) in &edits {
+                let is_right = found.get(key) == value.as_deref().map(Digest::of);
+                ensure!(
+                    is_right,
+                    "{name} does not have {key} as baoctl made it. {NEXT}"
+                );
+            }
+        }
+        read_store(&store, check)
+    })
+    .await
+}
+
+/// Refuses the snapshot to restore unless it has exactly the source's entries.
+///
+/// A server checks the sums in a snapshot before it replaces its store with the entries.
+pub async fn check_converted_snapshot(ctx: &Context) -> Result<ExactCopy> {
+    let path = SealedCopyFiles::of(ctx).snapshot;
+    let check = prepare_check(ctx, path.display().to_string(), BTreeSet::new())?;
+    blocking(move || check(&mut SnapshotDigests(SnapshotReader::open(&path)?))).await
+}
+
+/// Returns the test for the keys that a copy must have as the source has them.
+pub(in crate::action) fn choose_compared(ctx: &Context) -> Result<impl Fn(&str) -> bool + use<>> {
+    let filter = ctx.fact::<Source>()?.entry_filter();
+    let has_keyring = ctx.fact::<SealedCopy>()?.grafted;
+    Ok(move |key: &str| filter.keeps(key) && !(has_keyring && key == RAFT_TLS))
+}
+
+/// Returns the comparison with the source but for the `edited` keys, for a thread that may block.
+fn prepare_check(
+    ctx: &Context,
+    name: String,
+    edited: BTreeSet<String>,
+) -> Result<impl FnOnce(&mut dyn DigestSource) -> Result<ExactCopy> + use<>> {
+    let (files, copied) = (SealedCopyFiles::of(ctx), ctx.fact::<SealedCopy>()?);
+    let is_copied = choose_compared(ctx)?;
+    let compared = move |key: &str| is_copied(key) && !edited.contains(key);
+    let mounts = mount_paths(&ctx.find::<Configuration>().unwrap_or_default());
+    Ok(move |found: &mut dyn DigestSource| {
+        let mut compare = || {
+            if copied.manifest_digest.is_some()
+                && let Some(key) = find_unconverted(&files, &compared)?
+            {
+                bail!("{name} differs from the sealed source: {key} is missing. {NEXT}");
+            }
+            let mut source = open_list(&files.values)?;
+            let changes = Changes::find(&mut source, found, &mounts, &compared)?;
+            ensure!(
+                changes.by_mount.is_empty(),
+                "{name} differs from the sealed source: {changes}. {NEXT}"
+            );
+            let entries = changes.identical;
+            Ok(ExactCopy { entries })
+        };
+        // The defect may be in these files. The next attempt makes them again.
+        compare().inspect_err(|_| drop(remove_file(&files.snapshot)))
+    })
+}
+
+/// Finds an entry that the conversion dropped: only the manifest, made beside the data, has it.
+fn find_unconverted(
+    files: &SealedCopyFiles,
+    compared: &dyn Fn(&str) -> bool,
+) -> Result<Option<String>> {
+    let (mut manifest, mut values) = (open_list(&files.manifest)?, open_list(&files.values)?);
+    let mut dropped = None;
+    merge_digests(&mut manifest, &mut values, &mut |key, file, value| {
+        // A server reads neither an empty file nor half of a write.
+        let is_entry = file.is_some_and(|it| it.bytes > 0) && !key.ends_with(TEMP_SUFFIX);
+        if is_entry && value.is_none() && compared(key) {
+            dropped.get_or_insert_with(|| key.to_owned());
+        }
+    })?;
+    Ok(dropped)
+}
+
+/// Opens a list of digests that this run wrote.
+pub(in crate::action) fn open_list(path: &Path) -> Result<impl DigestSource + use<>> {
+    Ok(DigestReader::new(BufReader::new(open_run_file(path)?)))
+}

@@ -1,0 +1,156 @@
+//! Compares the store of a follower with that of its leader while clients write.
+//!
+//! Two snapshots differ in what was written between them. So both members are asked again, in turn:
+//! a difference counts if neither side has changed. No encrypted value is written twice.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{BufReader, BufWriter, Seek, Write};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use crate::action::prelude::*;
+use crate::action::support::run_files::open_and_remove;
+use crate::action::support::voters::{advance_index, await_applied_index};
+use baoctl_bao::Node;
+use baoctl_core::files::file_error;
+use baoctl_core::model::ParityCounts;
+use baoctl_storage::digests::DigestWriter;
+use baoctl_storage::snapshot::differing_keys;
+use baoctl_storage::{Digest, DigestReader, DigestSource};
+
+/// Entries that a message names.
+const NAMED: usize = 5;
+
+/// The digests of a member's own store at one moment, in a file without a name.
+#[derive(Clone)]
+pub struct StoreDigests {
+    file: Arc<File>,
+    /// The snapshot that they were made of, for errors.
+    origin: PathBuf,
+    /// True if the member gives no snapshot, so that its store was copied.
+    is_copied: bool,
+}
+
+impl StoreDigests {
+    /// Takes a snapshot of the member.
+    pub async fn read(ctx: &Context, node: &dyn Node, token: &SecretString) -> Result<Self> {
+        let (origin, meter) = (ctx.file(CLUSTER_SNAPSHOT), ctx.meter.as_ref());
+        meter.waiting(&format!("the snapshot of {}", node.name()));
+        node.save_snapshot(token, &origin, meter).await?;
+        Self::list(ctx, origin, false).await
+    }
+
+    /// Copies the store of a standby that gives no snapshot; `None` with a warning if that fails.
+    pub async fn copy(ctx: &Context, member: &str) -> Result<Option<Self>> {
+        let origin = ctx.file(CLUSTER_SNAPSHOT);
+        match ctx.save_running_store(member, &origin).await {
+            Err(error) if !error.is_transient() => {
+                let why =
+                    "It has applied the leader's Raft index, but baoctl cannot compare its entries";
+                ctx.note(Level::Warn, format!("{error}. {why}"));
+                return Ok(None);
+            }
+            saved => saved?,
+        }
+        Self::list(ctx, origin, true).await.map(Some)
+    }
+
+    async fn list(ctx: &Context, origin: PathBuf, is_copied: bool) -> Result<Self> {
+        let directory = ctx.platform.run_dir().to_owned();
+        blocking(move || -> Result<Self> {
+            let snapshot = open_and_remove(&origin)?;
+            let failed = |error| file_error("write to", &directory)(error);
+            let file = Arc::new(tempfile::tempfile_in(&directory).map_err(failed)?);
+            let mut out = BufWriter::new(file.clone());
+            let mut lines = DigestWriter::new(&mut out);
+            snapshot.for_each(|key, value| {
+                Ok(lines.write_line(key, Digest::of(value)).map_err(failed)?)
+            })?;
+            lines.finish().and_then(|_| out.flush()).map_err(failed)?;
+            Ok(Self {
+                file,
+                origin,
+                is_copied,
+            })
+        })
+        .await
+    }
+
+    /// Waits until a follower has applied what its leader has, and takes its snapshot.
+    ///
+    /// `None` if it redirects to the leader: before OpenBao 2.5, and with `disable_standby_reads`.
+    pub async fn read_follower(
+        ctx: &Context,
+        leader: &dyn Node,
+        follower: &dyn Node,
+        token: &SecretString,
+    ) -> Result<Option<Self>> {
+        let index = leader.leader().await?.raft_applied_index;
+        await_applied_index(ctx, follower, index).await?;
+        match Self::read(ctx, follower, token).await {
+            Err(Error::Node(baoctl_bao::Error::Redirected { .. })) => Ok(None),
+            read => read.map(Some),
+        }
+    }
+
+    /// Reads the list from its start. Only one reader may be in use at a time.
+    pub(super) fn open(&self) -> Result<impl DigestSource + use<>> {
+        let mut file = self.file.clone();
+        let rewound = file.rewind();
+        rewound.map_err(file_error("read the digests of", &self.origin))?;
+        Ok(DigestReader::new(BufReader::new(file)))
+    }
+}
+
+/// Refuses a follower that lacks an entry of its leader, has another value, or has one more.
+///
+/// Each member comes with its digests; the leader's are the older ones. `next` ends the message.
+/// Counts the entries that were `identical` in these two snapshots, and those `written` between them.
+/// `None` if the follower's store cannot be copied again.
+pub async fn check_replication(
+    ctx: &Context,
+    (leader, of_leader): (&dyn Node, &StoreDigests),
+    (follower, of_follower): (&dyn Node, &StoreDigests),
+    token: &SecretString,
+    next: &str,
+    armed: &Armed,
+) -> Result<Option<ParityCounts>> {
+    let (mut differing, identical) = compare(of_leader, of_follower).await?;
+    let written = differing.len() as u64;
+    for (node, before) in [(leader, of_leader), (follower, of_follower)] {
+        if differing.is_empty() {
+            break;
+        }
+        let index = advance_index(leader, token, armed).await?;
+        await_applied_index(ctx, node, index).await?;
+        let now = if before.is_copied {
+            StoreDigests::copy(ctx, node.name()).await?
+        } else {
+            Some(StoreDigests::read(ctx, node, token).await?)
+        };
+        let Some(now) = now else { return Ok(None) };
+        let (changed, _) = compare(before, &now).await?;
+        differing.retain(|key| !changed.contains(key));
+    }
+    let names: Vec<&str> = differing.iter().take(NAMED).map(String::as_str).collect();
+    ensure!(
+        differing.is_empty(),
+        "{} differs from {} in {} entries that did not change meanwhile, for example {}. {next}",
+        follower.name(),
+        leader.name(),
+        differing.len(),
+        names.join(", ")
+    );
+    Ok(Some(ParityCounts {
+        identical,
+        written,
+        ..ParityCounts::default()
+    }))
+}
+
+/// Returns the keys whose values differ, and the number of equal ones.
+async fn compare(left: &StoreDigests, right: &StoreDigests) -> Result<(BTreeSet<String>, u64)> {
+    let (mut left, mut right) = (left.open()?, right.open()?);
+    blocking(move || differing_keys(&mut left, &mut right)).await
+}

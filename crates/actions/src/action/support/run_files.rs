@@ -1,0 +1,82 @@
+//! The files of a run on this machine.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+
+use crate::action::prelude::*;
+use baoctl_core::files::{hash_file, remove_file};
+use baoctl_storage::{ConvertOptions, ReadOptions, SnapshotReader, SourceState};
+
+pub(crate) use baoctl_checks::context::{BACKUP_SNAPSHOT, MEMBER_STORES};
+
+/// The snapshot of a backup Job, while it is verified.
+pub const JOB_SNAPSHOT: &str = "job.snap";
+/// The snapshot of `trial-store`. A platform may write its store beside it, with `.db` added.
+pub const STORE_SNAPSHOT: &str = "trial-store.snap";
+/// The store of `write-store`, until it is in place.
+pub const WRITTEN_STORE: &str = "final.db";
+/// The files that `rollback --keep-writes` sends to the volume.
+pub const RETURNED_FILES: &str = "returned.tar";
+/// The copy of the file of `repair --from-backup`.
+pub(crate) const GIVEN_SNAPSHOT: &str = "given.snap";
+
+/// Paths of the sealed copy, its manifest and its digests.
+pub struct SealedCopyFiles {
+    /// The data directory, as a tar.
+    pub archive: PathBuf,
+    /// The converted snapshot.
+    pub snapshot: PathBuf,
+    /// Digest of each value: the reference for the comparison of entries.
+    pub values: PathBuf,
+    /// The manifest, made beside the data.
+    pub manifest: PathBuf,
+}
+
+impl SealedCopyFiles {
+    /// Returns the paths in the run's directory.
+    pub fn of(ctx: &Context) -> Self {
+        Self {
+            archive: ctx.file("final.tar"),
+            snapshot: ctx.file("final.snap"),
+            values: ctx.file("final.snap.values"),
+            manifest: ctx.file("final.manifest"),
+        }
+    }
+
+    /// Finds the sealed copy, if this machine has its files. Another machine makes them again.
+    pub fn find_complete(ctx: &Context) -> Option<SealedCopy> {
+        let copied = ctx.find::<SealedCopy>();
+        copied.filter(|copied| Self::of(ctx).are_complete(copied))
+    }
+
+    /// Returns true if this machine has every file that later actions read.
+    pub fn are_complete(&self, copied: &SealedCopy) -> bool {
+        let manifest = copied.manifest_digest.as_ref().map(|_| &self.manifest);
+        let mut all = [&self.snapshot, &self.values].into_iter().chain(manifest);
+        all.all(|path| path.is_file())
+    }
+}
+
+/// Opens a file that this run wrote.
+pub fn open_run_file(path: &Path) -> Result<File> {
+    File::open(path)
+        .map_err(|error| Error::refused(format!("cannot read {}: {error}", path.display())))
+}
+
+/// Opens a snapshot and removes its file: it stays readable, and no failure leaves it behind.
+pub(crate) fn open_and_remove(path: &Path) -> Result<SnapshotReader<File>> {
+    let snapshot = SnapshotReader::open(path)?;
+    remove_file(path)?;
+    Ok(snapshot)
+}
+
+/// Returns the SHA-256 of a file in hex, without blocking the run.
+pub(crate) async fn hash_run_file(path: &Path) -> Result<String> {
+    let path = path.to_owned();
+    blocking(move || hash_file(&path)).await
+}
+
+/// Returns the options that convert all entries, with a temporary file beside those of the run.
+pub(crate) fn convert_options(ctx: &Context, phase: SourceState) -> ConvertOptions<'static> {
+    ConvertOptions::new(ReadOptions::new(phase), ctx.platform.run_dir())
+}

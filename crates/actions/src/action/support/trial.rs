@@ -1,0 +1,479 @@
+//! The trial restore of a copy on a scratch node, opened with the old keys or the seal.
+//!
+//! The copy is inert: it has no mounts, auth methods, audit devices or leases, so that the node
+//! revokes and rotates nothing.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use futures_util::{TryStreamExt, stream};
+
+use super::cluster::{await_status, unseal_node};
+use super::data_keys::data_key_fingerprints;
+use super::made_token::keep_made_token;
+use super::opening::{has_retired_key, read_file};
+use super::run_files::{STORE_SNAPSHOT, convert_options, open_run_file};
+use super::scratch_keys::{
+    find_own_root_token, make_root_token, make_token_by_recovery, read_data_keys,
+};
+use super::stopwatch::Stopwatch;
+use crate::action::prelude::*;
+use baoctl_bao::{Health, Node};
+use baoctl_core::files::remove_file;
+use baoctl_core::model::Unit;
+use baoctl_platform::ScratchOptions;
+use baoctl_storage::key_index::KeyIndex;
+use baoctl_storage::{DataSource, EntryFilter, SnapshotReader, SourceState};
+
+/// Entries that are decrypted at the same time.
+const PARALLEL_READS: usize = 16;
+/// Pods that end during an outage without a token: the source, and the helper beside its volume.
+const STOPS_WITHOUT_TOKEN: f64 = 2.0;
+/// Age up to which a trial is valid.
+///
+/// The server replaces a Raft TLS keyring after 24 hours.
+const MAX_AGE: Duration = Duration::from_hours(12);
+/// Age from which a resumed run repeats the trial. It leaves time to reach the seal.
+const REPEAT_AGE: Duration = Duration::from_hours(11);
+/// Entries outside the barrier, and one that the raw endpoint answers with a 400.
+const UNREADABLE: [&str; 9] = [
+    "core/cluster/local/info",
+    // Of HashiCorp Vault.
+    "core/cluster/local/name",
+    "core/hsm/barrier-unseal-keys",
+    "core/keyring",
+    "core/raft/tls",
+    // These two stay behind when an auto-unseal is migrated to a Shamir seal.
+    "core/recovery-config",
+    "core/recovery-key",
+    "core/seal-config",
+    "core/shamir-kek",
+];
+
+/// The data of a trial restore.
+pub enum TrialData {
+    /// A tar of the data directory, made while its server ran.
+    LiveArchive(PathBuf),
+    /// A tar of the sealed data directory, and the migration lock in it.
+    SealedArchive(PathBuf, Option<Vec<u8>>),
+    /// A snapshot of the source.
+    Snapshot(Snapshot),
+}
+
+/// A Raft TLS keyring to add to the data. The scratch node leads only if the old key opens it too.
+type RaftTls = Option<Vec<u8>>;
+
+/// What a trial has found out.
+pub struct FinishedTrial {
+    pub result: TrialResult,
+    pub timings: Timings,
+    /// The source with its cluster id.
+    pub source: Source,
+    /// The entries of the snapshot to restore, if they were decrypted.
+    pub contents: Option<CheckedContents>,
+    /// The token that was made for the restored cluster.
+    pub made_token: Option<MadeToken>,
+}
+
+/// Refuses a trial whose Raft TLS keyring the server may soon replace.
+pub fn check_trial_age(ctx: &Context) -> Result<()> {
+    let age = jiff::Timestamp::now().duration_since(ctx.fact::<TrialResult>()?.at);
+    if age.unsigned_abs() <= MAX_AGE {
+        return Ok(());
+    }
+    let why = format!(
+        "the trial restore is {} hours old, too old for the outage: the server may replace its \
+         Raft TLS keyring after 24",
+        age.as_hours()
+    );
+    ensure!(can_repeat_trial(ctx), Remedy::RollBack, "{why}");
+    bail!("{why}. Nothing was sealed, and `baoctl resume` repeats the trial")
+}
+
+/// Returns why a resumed run repeats the trial, if it does.
+pub fn explain_outdated_trial(ctx: &Context) -> Option<String> {
+    let age = jiff::Timestamp::now().duration_since(ctx.find::<TrialResult>()?.at);
+    let hours = age.as_hours();
+    (age.unsigned_abs() > REPEAT_AGE && can_repeat_trial(ctx))
+        .then(|| format!("the trial restore is {hours} hours old, so the run repeats it"))
+}
+
+/// True while nothing has used the trial's keyring, and no server was stopped.
+fn can_repeat_trial(ctx: &Context) -> bool {
+    ctx.state.outage_started_at().is_none()
+        && ctx.find::<SealedCopy>().is_none()
+        && !ctx.find::<StoppedCluster>().is_some_and(|it| it.is_saved)
+}
+
+/// Opens a copy with the old keys on a scratch node, and removes the node.
+///
+/// After a crash the next attempt removes the node. `timings` are those of the copy; the ones of
+/// the scratch node are added.
+pub async fn run_trial_restore(
+    ctx: &Context,
+    data: TrialData,
+    raft_tls: RaftTls,
+    timings: Timings,
+    armed: &Armed,
+) -> Result<FinishedTrial> {
+    let restored = open_on_scratch_node(ctx, data, raft_tls, timings, armed).await;
+    let discarded = ctx.platform.discard_scratch(armed).await;
+    let restored = restored?;
+    discarded?;
+    Ok(restored)
+}
+
+/// Undoes a trial that was interrupted.
+pub async fn undo_trial(ctx: &Context, armed: &Armed) -> Result<String> {
+    ctx.platform.discard_scratch(armed).await?;
+    Ok("no scratch node is left".to_owned())
+}
+
+/// Removes the scratch node and its copy.
+pub async fn remove_scratch(ctx: &Context, armed: &Armed) -> Result<()> {
+    ctx.platform.discard_scratch(armed).await?;
+    Ok(remove_file(&ctx.file(STORE_SNAPSHOT))?)
+}
+
+async fn open_on_scratch_node(
+    ctx: &Context,
+    data: TrialData,
+    raft_tls: RaftTls,
+    mut timings: Timings,
+    armed: &Armed,
+) -> Result<FinishedTrial> {
+    let mut source: Source = ctx.fact()?;
+    let old = ctx.find_source_keys().await?;
+    let inert = ctx.file("trial-inert.snap");
+    let has_shares = ctx.auto_seal().is_none();
+    // The checks could not open such a snapshot. Its damage must not keep the node from starting.
+    let unchecked = ctx.find::<Snapshot>().filter(|_| !has_shares);
+    let filter = unchecked
+        .as_ref()
+        .map_or(EntryFilter::Inert, |_| EntryFilter::for_tokens());
+    let seal_material = convert_copy(ctx, data, raft_tls, filter, &inert).await?;
+    // A restore leaves the entry out. A server that is down cannot rotate: the end of the run names the cure.
+    if ctx.origin().is_served() && !ctx.has_action(STORE_KEYS) {
+        ensure!(
+            !has_retired_key(ctx, &inert, &old).await?,
+            "on Raft this data would have a fault: {}. Rotate the source's shares (`bao operator rotate-keys`, or \
+             `rekey` before 2.4), which repairs it, then start a new run",
+            baoctl_checks::check::RETIRED_KEY[0]
+        );
+    }
+    let node = if has_shares {
+        restore_with_shares(ctx, &inert, &old, &mut timings, armed).await?
+    } else {
+        let node = start_on_store(ctx, &inert, &mut timings, armed).await?;
+        timings.reopen = timings.lead;
+        node
+    };
+    let node = node.as_ref();
+    (timings.end, timings.migrator) = ctx.platform.estimate_overhead(timings.start);
+    if ctx.platform.has_controller() && ctx.lacks_token().await? {
+        timings.end *= STOPS_WITHOUT_TOKEN;
+    }
+    if source.namespaces > 0 {
+        timings.namespaces = 2.0 * (timings.start + timings.reopen);
+    }
+    source.cluster_id = check_cluster_id(node, &source).await?;
+    let mut token = if has_shares {
+        Some(make_root_token(node, &old, armed).await?)
+    } else {
+        find_own_root_token(node, &old).await
+    };
+    let mut contents = ctx.find::<CheckedContents>();
+    if let Some(snapshot) = unchecked {
+        let is_wanted = ctx.arguments.token_out.is_some();
+        if token.is_none() || is_wanted {
+            token = make_token_by_recovery(ctx, node, armed).await?;
+            ensure!(
+                token.is_some() || !is_wanted,
+                Remedy::OtherKeys,
+                "--token-out needs the recovery keys of the snapshot: give them, or start again without that flag"
+            );
+        }
+        if let Some(token) = &token {
+            contents = Some(check_through_node(ctx, node, token, snapshot).await?);
+        }
+        // `trial-store` tries a store with all entries.
+        timings.store = None;
+    }
+    let mut result = TrialResult {
+        at: jiff::Timestamp::now(),
+        decrypted: 0,
+        seal_material,
+        data_keys: data_key_fingerprints(ctx, &old, inert.clone()).await?,
+        raft_tls: String::new(),
+    };
+    let mut made_token = None;
+    if let Some(token) = token {
+        result.decrypted = match &contents {
+            Some(contents) => contents.decrypted,
+            None => decrypt_entries(ctx, node, &token, inert.clone()).await?,
+        };
+        let saved = ctx.file("trial.snap");
+        node.save_snapshot(&token, &saved, ctx.meter.as_ref())
+            .await?;
+        if contents.as_ref().is_some_and(|it| it.needs_token) {
+            made_token = keep_made_token(ctx, &token, [inert, saved.clone()]).await?;
+        }
+        result.raft_tls = hex::encode(read_raft_tls(saved).await?);
+        // `trial-store` measures a store that has this keyring.
+        timings.store = None;
+    }
+    Ok(FinishedTrial {
+        result,
+        timings,
+        source,
+        contents,
+        made_token,
+    })
+}
+
+/// Checks the entries of a snapshot with the data keys of the scratch node.
+async fn check_through_node(
+    ctx: &Context,
+    node: &dyn Node,
+    token: &SecretString,
+    snapshot: Snapshot,
+) -> Result<CheckedContents> {
+    let snapshot = snapshot.with_given_path(ctx);
+    let input = blocking(move || snapshot.unpack_unchanged()).await?;
+    let file = read_file(ctx, input.path.clone()).await?;
+    let Some(barrier) = read_data_keys(node, token, &file).await? else {
+        return Ok(CheckedContents {
+            needs_token: true,
+            ..CheckedContents::default()
+        });
+    };
+    let version = node.seal_status().await?.version;
+    Ok(file.require_contents(ctx, &barrier, &version).await?.0)
+}
+
+/// Restores a snapshot on a new scratch node, and unseals it with the old shares.
+async fn restore_with_shares(
+    ctx: &Context,
+    snapshot: &Path,
+    old: &Keys,
+    timings: &mut Timings,
+    armed: &Armed,
+) -> Result<Arc<dyn Node>> {
+    let (version, mut watch) = (ctx.fact::<Source>()?.downgrade, Stopwatch::start());
+    let options = ScratchOptions::new(None, version.as_deref());
+    let started = ctx.platform.start_scratch(options, armed);
+    let started = started.await?.node;
+    let node = started.as_ref();
+    timings.start = watch.lap();
+    ctx.meter.waiting("the scratch node to initialise");
+    let temporary = node.init(1, 1, armed).await?;
+    timings.init = watch.lap();
+    unseal_node(ctx, node, &temporary, armed).await?;
+    await_scratch_leader(ctx, node).await?;
+    timings.lead = watch.lap();
+    let meter = ctx.meter.as_ref();
+    node.restore_snapshot(&temporary.token, snapshot, meter, armed)
+        .await?;
+    let what = "the scratch node to seal itself after the restore";
+    await_status(ctx, node, what, Duration::from_mins(2), |it| it.sealed).await?;
+    timings.restore = watch.lap();
+    let unsealed = unseal_node(ctx, node, old, armed).await;
+    unsealed.map_err(|it| explain_wrong_key(ctx, it))?;
+    await_scratch_leader(ctx, node).await?;
+    timings.reopen = watch.lap();
+    Ok(started)
+}
+
+/// Replaces the server's words on its cipher by what they mean for the operator.
+fn explain_wrong_key(ctx: &Context, error: Error) -> Error {
+    let Error::WrongKey { member, why } = error else {
+        return error;
+    };
+    ctx.note(Level::Detail, why);
+    let why = "these shares do not open a copy of your data. One is mistyped, of another server, or from before a rotation";
+    Error::WrongKey {
+        member,
+        why: why.to_owned(),
+    }
+}
+
+/// Starts a scratch node on the store of a snapshot, and waits until it leads.
+pub async fn start_on_store(
+    ctx: &Context,
+    snapshot: &Path,
+    timings: &mut Timings,
+    armed: &Armed,
+) -> Result<Arc<dyn Node>> {
+    let (version, seal) = (
+        ctx.find::<Source>().and_then(|it| it.downgrade),
+        ctx.auto_seal(),
+    );
+    let options = ScratchOptions {
+        snapshot: Some(snapshot),
+        version: version.as_deref(),
+        change: None,
+        needs_seal: seal.is_some(),
+        is_remote: seal.as_ref().is_some_and(AutoSeal::is_remote),
+    };
+    let mut watch = Stopwatch::start();
+    let start = async {
+        let started = ctx.platform.start_scratch(options, armed).await?;
+        let (node, writing) = (started.node, started.store_seconds);
+        timings.store = Some(writing);
+        let start = (watch.lap() - writing).max(0.0);
+        if timings.start == 0.0 {
+            timings.start = start;
+        }
+        let status = node.seal_status().await?;
+        ensure!(status.initialized, "the server finds no data in it");
+        unseal_node(ctx, node.as_ref(), &ctx.find_source_keys().await?, armed).await?;
+        await_scratch_leader(ctx, node.as_ref()).await?;
+        timings.lead = watch.lap();
+        Ok::<_, Error>(node)
+    };
+    start.await.map_err(|error| match &seal {
+        // A cluster that refuses the pod says nothing of the seal.
+        _ if matches!(error, Error::Platform(baoctl_platform::Error::Cluster { .. })) => error,
+        Some(AutoSeal { kind, .. }) if !error.is_transient() => Error::refused(format!(
+            "a server with the `{kind}` seal does not open a copy of the data, so no server would start. Do not \
+             restart one that runs: repair the seal, then try again. Cause: {error}"
+        )),
+        _ => error,
+    })
+}
+
+/// Lets a scratch node open the keyring of this data with the seal, and removes the node.
+pub async fn test_seal(
+    ctx: &Context,
+    data: TrialData,
+    raft_tls: RaftTls,
+    armed: &Armed,
+) -> Result<()> {
+    let snapshot = ctx.file(STORE_SNAPSHOT);
+    convert_copy(ctx, data, raft_tls, EntryFilter::for_seal(), &snapshot).await?;
+    let opened = start_on_store(ctx, &snapshot, &mut Timings::default(), armed).await;
+    remove_scratch(ctx, armed).await?;
+    opened.map(drop)
+}
+
+/// Returns the Raft TLS keyring in a snapshot of the scratch node, and removes the file.
+async fn read_raft_tls(snapshot: PathBuf) -> Result<Vec<u8>> {
+    let found = blocking(move || -> Result<_> {
+        let found = baoctl_storage::read_raft_tls(SnapshotReader::open(&snapshot)?)?;
+        let _ = std::fs::remove_file(&snapshot);
+        Ok(found)
+    });
+    let why = "the scratch node has no Raft TLS keyring (core/raft/tls), which a restore into three voters needs";
+    found.await?.ok_or_else(|| Error::refused(why))
+}
+
+/// Returns the cluster of the scratch node. Refuses another one than the source's, if that is known.
+pub async fn check_cluster_id(node: &dyn Node, source: &Source) -> Result<String> {
+    let cluster_id = node.seal_status().await?.cluster_id.unwrap_or_default();
+    ensure!(
+        cluster_id == source.cluster_id || source.cluster_id.is_empty(),
+        "the scratch node reports cluster {cluster_id}, the source {}: the copy is from another \
+         cluster",
+        source.cluster_id
+    );
+    Ok(cluster_id)
+}
+
+/// Converts the data into a snapshot for a scratch node.
+///
+/// Returns digests of the entries that bind keys and data.
+pub async fn convert_copy(
+    ctx: &Context,
+    data: TrialData,
+    raft_tls: RaftTls,
+    filter: EntryFilter,
+    out: &Path,
+) -> Result<BTreeMap<String, String>> {
+    let (out, edits) = (out.to_owned(), ctx.leave_out_damage());
+    let (mut options, meter) = (convert_options(ctx, SourceState::Sealed), ctx.meter.clone());
+    (options.filter, options.raft_tls) = (filter, raft_tls);
+    blocking(move || -> Result<_> {
+        let converted = match data {
+            TrialData::LiveArchive(tar) => {
+                options.data.phase = SourceState::Live;
+                let data = DataSource::Tar(Box::new(open_run_file(&tar)?));
+                baoctl_storage::convert_data(data, &out, &options, meter.as_ref())?
+            }
+            TrialData::SealedArchive(tar, lock) => {
+                options.data.migration_lock = lock;
+                let data = DataSource::Tar(Box::new(open_run_file(&tar)?));
+                baoctl_storage::convert_data(data, &out, &options, meter.as_ref())?
+            }
+            TrialData::Snapshot(snapshot) => baoctl_storage::convert::edit_snapshot(
+                snapshot.open_unchanged()?,
+                &edits,
+                &out,
+                &options,
+                meter.as_ref(),
+            )?,
+        };
+        Ok(converted.seal_material)
+    })
+    .await
+}
+
+/// Waits until the scratch node is active.
+pub async fn await_scratch_leader(ctx: &Context, node: &dyn Node) -> Result<()> {
+    let observe = async || {
+        Ok(match node.health().await {
+            Ok(Health::Active) => Readiness::Ready(()),
+            // A node with a new seal answers so until it leads and has migrated the data.
+            Err(error) if error.status() == Some(500) => Readiness::NotYet(error.to_string()),
+            other => Readiness::NotYet(format!("{:?}", other?).to_lowercase()),
+        })
+    };
+    let (limit, pause) = (Duration::from_mins(1), Duration::from_millis(25));
+    let what = "the scratch node to lead";
+    ctx.wait_for(what, limit, pause, observe).await
+}
+
+/// Reads every entry through the barrier, and returns how many there are.
+async fn decrypt_entries(
+    ctx: &Context,
+    node: &dyn Node,
+    token: &SecretString,
+    snapshot: PathBuf,
+) -> Result<u64> {
+    let keys = blocking(move || -> Result<_> {
+        let mut keys = KeyIndex::default();
+        SnapshotReader::open(&snapshot)?.for_each(|key, _| {
+            if UNREADABLE.contains(&key) {
+                Ok(())
+            } else {
+                keys.push(key, ())
+            }
+        })?;
+        Ok(keys)
+    })
+    .await?;
+    let count = keys.len() as u64;
+    ctx.meter.total(Unit::Entries, count);
+    stream::iter(keys.keys().map(Ok::<_, Error>))
+        .try_for_each_concurrent(PARALLEL_READS, |key| async move {
+            let length = node.raw_length(token, &key).await?;
+            ctx.meter.advance(Unit::Entries, 1);
+            ensure!(
+                length.is_some(),
+                "the entry {key} is in the copy, but the scratch node does not find it"
+            );
+            Ok(())
+        })
+        .await?;
+    Ok(count)
+}
+
+/// Returns the Raft TLS keyring of the trial; `None` if it got none.
+pub fn raft_tls_of(trial: &TrialResult) -> Result<Option<Vec<u8>>> {
+    let found = hex::decode(&trial.raft_tls).map_err(|error| {
+        Error::refused(format!(
+            "cannot read the Raft TLS keyring of the trial restore: {error}"
+        ))
+    })?;
+    Ok(Some(found).filter(|it| !it.is_empty()))
+}

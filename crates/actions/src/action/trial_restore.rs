@@ -1,0 +1,117 @@
+//! Restores a copy on a scratch node, and decrypts every entry with the old keys.
+
+use super::prelude::*;
+use super::support::target_trial::{TRIAL_CALLS, try_target, waits_for_open_ports};
+use super::support::trial::{TrialData, explain_outdated_trial, run_trial_restore, undo_trial};
+
+/// See [`super::ActionSpec::TrialRestore`].
+pub struct TrialRestore;
+
+#[async_trait]
+impl Action for TrialRestore {
+    fn title(&self, ctx: &Context) -> String {
+        match ctx.auto_seal().map(|it| it.kind) {
+            Some(kind) => format!("open a copy on a scratch node with the `{kind}` seal"),
+            None => "restore a copy on a scratch node and decrypt every entry".to_owned(),
+        }
+    }
+
+    async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
+        let path = ctx.file("trial-inert.snap");
+        let path = path.display();
+        let mut calls = calls![
+            "make {path} of the copy, without mounts, auth methods, audit devices and leases",
+            "scratch: start, PUT sys/init, PUT sys/unseal",
+            "scratch: POST sys/storage/raft/snapshot-force, then PUT sys/unseal with the old key",
+            "scratch: PUT sys/generate-root/attempt, sys/generate-root/update, for a root token \
+             that the node takes with it",
+            "scratch: GET sys/raw for every entry",
+            "scratch: GET sys/storage/raft/snapshot, for its core/raft/tls",
+            "scratch: remove",
+        ];
+        if ctx.origin() == DataOrigin::Snapshot {
+            let call =
+                "decrypt every entry; with auto-unseal by scratch: GET sys/raw/core/root-key";
+            call.clone_into(&mut calls[4]);
+            let file = ctx.file(MADE_TOKEN);
+            calls.push(format!(
+                "unless your token fits the snapshot: keep the new one in {}",
+                file.display()
+            ));
+        }
+        if ctx.auto_seal().is_some() {
+            calls.splice(1..4, calls![
+                "scratch: start on a store of it with the seal, and wait until it unseals itself",
+                "scratch: GET auth/token/lookup-self; only a root token makes the next two calls",
+            ]);
+        }
+        if ctx.platform.has_network() && !waits_for_open_ports(ctx) {
+            calls.push(TRIAL_CALLS.to_owned());
+        }
+        Ok(calls)
+    }
+
+    async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        Ok(Observation::of_fact(ctx, |it| evidence(ctx, it)))
+    }
+
+    async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
+        let origin = ctx.origin();
+        let (data, timings) = if origin == DataOrigin::Snapshot {
+            let snapshot = ctx.fact::<Snapshot>()?.with_given_path(ctx);
+            (TrialData::Snapshot(snapshot), Timings::default())
+        } else {
+            let backup: Backup = ctx.fact()?;
+            let timings = backup.timings;
+            if origin.is_on_raft() {
+                (TrialData::Snapshot(backup.into_snapshot()), timings)
+            } else {
+                (TrialData::LiveArchive(backup.archive), timings)
+            }
+        };
+        let trial = run_trial_restore(ctx, data, None, timings, &armed).await?;
+        let mut timings = trial.timings;
+        if origin.is_on_raft() {
+            // The stores of stopped members are read in helper pods.
+            timings.copy += timings.end;
+        }
+        let mut evidence = evidence(ctx, &trial.result)
+            .with(&timings)
+            .with_optional(trial.contents)
+            .with_optional(trial.made_token);
+        if trial.source != ctx.fact()? {
+            evidence = evidence.with(&trial.source);
+        }
+        if waits_for_open_ports(ctx) {
+            return Ok(evidence.into());
+        }
+        Ok(try_target(ctx, &[], evidence, &armed).await?.into())
+    }
+
+    fn explain_outdated(&self, ctx: &Context) -> Option<String> {
+        explain_outdated_trial(ctx)
+    }
+
+    fn describe_undo(&self, _: &Context) -> Result<Vec<String>> {
+        Ok(calls!["scratch: remove"])
+    }
+
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+        baoctl_core::files::remove_file(&ctx.file(MADE_TOKEN))?;
+        undo_trial(ctx, &armed).await
+    }
+}
+
+fn evidence(ctx: &Context, trial: &TrialResult) -> Evidence {
+    let summary = match (ctx.auto_seal(), trial.decrypted) {
+        (None, count) => {
+            format!("{count} entries decrypted with the old key, cluster id as on the source")
+        }
+        (Some(_), 0) => {
+            "the seal opens the keyring; without a root token the entries are not decrypted"
+                .to_owned()
+        }
+        (Some(_), count) => format!("the seal opens the keyring; {count} entries decrypted"),
+    };
+    Evidence::new(summary).with(trial)
+}

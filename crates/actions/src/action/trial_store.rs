@@ -1,0 +1,84 @@
+//! Starts a scratch node on a written store: its format is internal to OpenBao, and may change.
+
+use super::prelude::*;
+use super::support::data_keys::split_mount_tables;
+use super::support::run_files::STORE_SNAPSHOT;
+use super::support::trial::{
+    TrialData, check_cluster_id, convert_copy, explain_outdated_trial, raft_tls_of, remove_scratch,
+    start_on_store, undo_trial,
+};
+use baoctl_storage::EntryFilter;
+use baoctl_storage::barrier::offline::StoredCopy;
+
+/// See [`super::ActionSpec::TrialStore`].
+pub struct TrialStore;
+
+fn evidence(timings: &Timings) -> Evidence {
+    Evidence::new("the server leads on it, cluster id as on the source").with(timings)
+}
+
+/// Unseals a scratch node on a store of the backup, and measures that.
+async fn open_store(ctx: &Context, armed: &Armed) -> Result<Timings> {
+    let (snapshot, raft_tls) = (ctx.file(STORE_SNAPSHOT), raft_tls_of(&ctx.fact()?)?);
+    let data = if let Some(given) = ctx.find::<Snapshot>() {
+        TrialData::Snapshot(given.with_given_path(ctx))
+    } else {
+        let tar = ctx.fact::<Backup>()?.archive;
+        // A table that cannot be split must not show up in the outage.
+        split_mount_tables(ctx, StoredCopy::Archive(tar.clone())).await?;
+        TrialData::LiveArchive(tar)
+    };
+    convert_copy(ctx, data, raft_tls, EntryFilter::Inert, &snapshot).await?;
+    let mut timings = ctx.fact()?;
+    let node = start_on_store(ctx, &snapshot, &mut timings, armed).await?;
+    check_cluster_id(node.as_ref(), &ctx.fact()?).await?;
+    Ok(timings)
+}
+
+#[async_trait]
+impl Action for TrialStore {
+    fn title(&self, _: &Context) -> String {
+        "start a scratch node on a Raft store that baoctl writes".to_owned()
+    }
+
+    async fn describe(&self, _: &Context) -> Result<Vec<String>> {
+        Ok(calls![
+            "write a vault.db of the copy, without mounts, auth methods, audit devices and leases",
+            "scratch: start on it, unseal it with the old key or the seal, GET sys/health",
+            "scratch: remove",
+        ])
+    }
+
+    async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        let timings = ctx.find::<Timings>().filter(|it| it.store.is_some());
+        Ok(Observation::from_evidence(timings.as_ref().map(evidence)))
+    }
+
+    async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
+        let opened = open_store(ctx, &armed).await;
+        remove_scratch(ctx, &armed).await?;
+        match opened {
+            Ok(timings) => Ok(evidence(&timings).into()),
+            Err(error) if error.is_transient() || ctx.auto_seal().is_some() => Err(error),
+            Err(error) => bail!(
+                "the trial of a written store failed: {error}. Clients are served as before. If `baoctl resume` \
+                 fails alike, roll back, and start again with `--runbook {} --voters {}`, in which `bao` writes the store",
+                ctx.find::<Snapshot>()
+                    .map_or("operator-migrate", |_| "restore-snapshot"),
+                ctx.replicas
+            ),
+        }
+    }
+
+    fn explain_outdated(&self, ctx: &Context) -> Option<String> {
+        explain_outdated_trial(ctx)
+    }
+
+    fn describe_undo(&self, _: &Context) -> Result<Vec<String>> {
+        Ok(calls!["scratch: remove"])
+    }
+
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+        undo_trial(ctx, &armed).await
+    }
+}

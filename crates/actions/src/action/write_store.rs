@@ -1,0 +1,114 @@
+//! Writes the sealed copy as the Raft store of the first member, which starts on it.
+//!
+//! The store is compared with the source before it gets to the volume, so no server ever finds one
+//! that is incomplete.
+
+use super::prelude::*;
+use super::support::data_keys::split_mount_tables;
+use super::support::new_cluster::is_serving;
+use super::support::parity::exact::check_written_store;
+use super::support::release::check_switch_holds;
+use super::support::run_files::{SealedCopyFiles, WRITTEN_STORE};
+use super::support::sealed_copy::ensure_sealed_copy;
+use super::support::served_store::check_store_has_not_served;
+use super::support::source::{check_source_is_unchanged, describe_new_store, discard_new_store};
+use baoctl_core::files::remove_file;
+use baoctl_storage::barrier::offline::StoredCopy;
+
+/// See [`super::ActionSpec::WriteStore`].
+pub struct WriteStore;
+
+const WRITTEN: &str = "written to";
+
+/// Stops the member unless it runs on data: since the switch it may have started on an empty store.
+///
+/// A controller does that by itself with a member that was down, perhaps in a moment.
+async fn stop_if_empty(ctx: &Context, member: &str, armed: &Armed) -> Result<()> {
+    let may_start = match ctx.platform.instance(member).await? {
+        Some(_) => !ctx.reports(member, |it| it.initialized).await?,
+        None => ctx.platform.has_controller(),
+    };
+    if may_start {
+        ctx.platform.stop_server(member, armed).await?;
+    }
+    Ok(())
+}
+
+#[async_trait]
+impl Action for WriteStore {
+    fn title(&self, ctx: &Context) -> String {
+        let first = ctx.first().unwrap_or_default();
+        format!("write the data as the Raft store of {first}")
+    }
+
+    async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
+        let (first, store) = (ctx.first()?, ctx.file(WRITTEN_STORE));
+        let store = store.display();
+        Ok(calls![
+            "{first}: GET sys/seal-status; compare the data directory with the sealed copy",
+            "write {store}, read it again, and compare every entry with the sealed source",
+            "{first}: move other Raft files aside, and put the store in place as vault.db",
+        ])
+    }
+
+    async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        // Only a whole store that was compared gets in place, and a server may have started on it.
+        let is_written = ctx.find::<RestoredVoters>().is_some()
+            || ctx.earlier_intents() > 0 && is_serving(ctx).await?;
+        let evidence = is_written.then(|| describe_new_store(ctx, WRITTEN));
+        Ok(Observation::from_evidence(evidence.transpose()?))
+    }
+
+    fn estimate(&self, estimate: &mut EstimateBuilder) {
+        let timings = estimate.timings;
+        let writing = timings.store.unwrap_or(timings.copy);
+        estimate.add(0.0, timings.manifest.max(writing + timings.convert / 2.0));
+    }
+
+    async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
+        let (first, store) = (ctx.first()?, ctx.file(WRITTEN_STORE));
+        check_switch_holds(ctx).await?;
+        check_store_has_not_served(ctx).await?;
+        stop_if_empty(ctx, &first, &armed).await?;
+        let write = async {
+            ensure_sealed_copy(ctx).await?;
+            let voter = ctx.platform.identify_voter(&first).await?;
+            let (snapshot, out) = (SealedCopyFiles::of(ctx).snapshot, store.clone());
+            let edits = split_mount_tables(ctx, StoredCopy::Snapshot(snapshot.clone())).await?;
+            let written = edits.clone();
+            blocking(move || {
+                baoctl_storage::write_edited_store(&snapshot, &written, &[voter], &out)
+            })
+            .await?;
+            check_written_store(ctx, &store, edits).await
+        };
+        let check = async {
+            match ctx.find::<Snapshot>() {
+                Some(_) => Ok(()),
+                None => check_source_is_unchanged(ctx).await,
+            }
+        };
+        // Both only read the volume, and clients wait.
+        let (unchanged, exact) = tokio::join!(check, write);
+        let exact = unchanged.and(exact)?;
+        let (run, meter) = (ctx.run.to_string(), ctx.meter.as_ref());
+        ctx.platform
+            .place_raft_store(&first, &store, &run, meter, &armed)
+            .await?;
+        remove_file(&store)?;
+        // One that started meanwhile has opened other files.
+        stop_if_empty(ctx, &first, &armed).await?;
+        Ok(describe_new_store(ctx, WRITTEN)?.with(&exact).into())
+    }
+
+    fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
+        let first = ctx.first()?;
+        Ok(calls![
+            "{first}: remove an unfinished store; stop; move its Raft files aside"
+        ])
+    }
+
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+        discard_new_store(ctx, &armed).await
+    }
+}

@@ -1,0 +1,49 @@
+//! `baoctl migrate-raft`: a server, running or stopped, moves to Raft in its release.
+
+use super::source::{self, SourceOperation};
+use super::{Command, OldData, Profile, RunKind};
+use baoctl_checks::context::{CheckGroup, DataOrigin, ExternalStorage, fact};
+use baoctl_core::journal::State;
+
+pub(super) const COMMAND: Command = Command {
+    kind: RunKind::Migrate,
+    name: "migrate-raft",
+    runbook: "migrate-raft",
+    checked_by: Some("migrate-raft"),
+    on_host: None,
+};
+
+pub(super) const PROFILE: Profile = Profile {
+    purpose: "moves the data of a server",
+    command: &COMMAND,
+    marker: Some(COMMAND.kind.marker()),
+    origin: DataOrigin::Server,
+    checks: &[
+        CheckGroup::Platform,
+        CheckGroup::Repository,
+        CheckGroup::Source,
+    ],
+    consent: Some("seal-source"),
+    starts_raft: Some("switch-to-raft"),
+    old_data: OldData::Replaced,
+};
+
+pub(super) const MIGRATE: SourceOperation = SourceOperation {
+    profile: &PROFILE,
+    service_before: source::service_before,
+    served: source::MOVED,
+    list_leftovers,
+    lasting_task: |_| None,
+};
+
+fn list_leftovers(state: &State) -> Vec<String> {
+    let external = fact::<ExternalStorage>(state).map(|it| it.describe_leftover(state));
+    let mut leftovers = vec![external.unwrap_or_else(|| source::describe_old_data(state))];
+    leftovers.extend(super::request::suggest_next(state));
+    leftovers
+}
+
+/// Returns a built-in runbook with a shorter outage than the named one.
+pub fn faster_runbook(name: &str) -> Option<&'static str> {
+    (name == COMMAND.runbook).then_some("migrate-raft-direct")
+}

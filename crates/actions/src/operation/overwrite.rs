@@ -1,0 +1,66 @@
+//! `baoctl restore --overwrite`: a snapshot replaces the data of a cluster on Raft.
+
+use super::repair::{Repair, list_given_up};
+use super::restore::Restore;
+use super::{Command, Operation, Profile, Progress, RunKind, Service};
+use baoctl_checks::context::{CheckGroup, GIVE_UP_DATA, OverwritePlan, fact};
+use baoctl_core::journal::{Phase, State};
+
+pub(super) const COMMAND: Command = Command {
+    runbook: "restore-over",
+    ..Command::of_request(RunKind::Overwrite, "restore")
+};
+
+pub(super) struct Overwrite;
+
+impl Operation for Overwrite {
+    fn profile(&self) -> &'static Profile {
+        const {
+            &Profile {
+                checks: &[CheckGroup::Server],
+                consent: Some(GIVE_UP_DATA),
+                ..Profile::of_request("overwrites the data of a cluster", &COMMAND)
+            }
+        }
+    }
+
+    fn service(&self, run: &Progress<'_>) -> Service {
+        if run.state.is_rolling_back() {
+            return Service::None;
+        }
+        Repair.service(run)
+    }
+
+    fn describe_changes(&self, run: &Progress<'_>) -> &'static str {
+        if run.state.phase() == Phase::RolledBack {
+            self.describe_rollback(run.state)
+        } else if self.service(run) == Service::Raft {
+            "the members serve the data of the snapshot"
+        } else if run.state.count_intents("save-stores") == 0 {
+            "no member was stopped, and no store replaced"
+        } else {
+            "members may be stopped or empty; each keeps its Raft files from before the restore"
+        }
+    }
+
+    fn announce_rollback(&self, _: &State, _: bool) -> &'static str {
+        "the members get their data from before the restore again, and stop for that"
+    }
+
+    fn describe_rollback(&self, _: &State) -> &'static str {
+        "the members have their data from before the restore"
+    }
+
+    fn list_leftovers(&self, state: &State) -> Vec<String> {
+        let repeat = "to do: repeat the revocations since the snapshot, and test credentials that the server has rotated since";
+        let has_other_keys = fact::<OverwritePlan>(state).is_some_and(|it| !it.keeps_keys);
+        let rotate = "to do: only the keys of the snapshot work now. If they were retired, replace them with `baoctl rotate-keys`";
+        [
+            Vec::from_iter(has_other_keys.then(|| rotate.to_owned())),
+            vec![repeat.to_owned()],
+            Restore.list_leftovers(state),
+            list_given_up(state),
+        ]
+        .concat()
+    }
+}

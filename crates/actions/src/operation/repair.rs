@@ -1,0 +1,109 @@
+//! `baoctl repair`: broken members join again, if need be after a recovery of the quorum.
+
+use super::{Command, Operation, Profile, Progress, RunKind, Service};
+use baoctl_checks::context::{
+    Achievement, CheckGroup, ChosenStore, Diagnosis, EndedToken, GivenUpFiles, RunArguments,
+    describe_damage, fact,
+};
+use baoctl_core::journal::State;
+
+pub(super) const COMMAND: Command = Command::of_request(RunKind::Repair, "repair");
+
+pub(super) struct Repair;
+
+impl Operation for Repair {
+    fn profile(&self) -> &'static Profile {
+        const {
+            &Profile {
+                checks: &[CheckGroup::Server],
+                consent: Some("save-stores"),
+                ..Profile::of_request("repairs a cluster", &COMMAND)
+            }
+        }
+    }
+
+    fn service(&self, run: &Progress<'_>) -> Service {
+        fact::<Achievement>(run.state).map_or(Service::None, |_| Service::Raft)
+    }
+
+    fn describe_changes(&self, run: &Progress<'_>) -> &'static str {
+        if self.service(run) == Service::Raft {
+            "the members are voters of one cluster"
+        } else if run.state.count_intents("save-stores") == 0 {
+            "no member was stopped, and no store replaced"
+        } else if run.state.ended_at().is_some() {
+            self.describe_rollback(run.state)
+        } else {
+            "members may be stopped or empty; no Raft file is removed"
+        }
+    }
+
+    fn announce_rollback(&self, _: &State, _: bool) -> &'static str {
+        "the old stores return only if the repaired cluster has never served, so its writes stay"
+    }
+
+    fn describe_rollback(&self, _: &State) -> &'static str {
+        "the repair has ended, and a cluster that has served keeps its stores; `baoctl check` says who serves"
+    }
+
+    fn list_leftovers(&self, state: &State) -> Vec<String> {
+        let found: Diagnosis = fact(state).unwrap_or_default();
+        let mut lines = Vec::from_iter(found.task.map(|it| format!("to do: {it}")));
+        lines.extend(RunArguments::of_run(state).history.waiting.map(|it| {
+            let untested = it.new_seal.map_or(
+                "",
+                |_| ". The members are not compared, because their seals may differ",
+            );
+            format!(
+                "to do: end the run of `{}` that has waited: `baoctl {}`{untested}",
+                it.name, it.next
+            )
+        }));
+        let Some(ChosenStore(chosen)) = fact(state) else {
+            return lines;
+        };
+        if let Some(store) = chosen {
+            let (name, index, file, damaged) = (
+                store.name(),
+                store.index,
+                &store.file,
+                &store.details.damaged,
+            );
+            lines.extend((!found.rewrites_leader).then(|| format!(
+                "to do: repeat the last writes and revocations if they are missing: the cluster continues from Raft index \
+                 {index} of {name}, saved as {file}"
+            )));
+            lines.extend((!damaged.is_empty()).then(|| {
+                format!(
+                    "to do: write again what {name} has lost: {}",
+                    describe_damage(damaged)
+                )
+            }));
+        }
+        lines.extend(fact::<EndedToken>(state).map(|it| it.0));
+        [lines, list_given_up(state)].concat()
+    }
+}
+
+/// Lists the files in which the data from before the run stays.
+pub(super) fn list_given_up_files(state: &State) -> Vec<String> {
+    let mut lines = Vec::new();
+    let GivenUpFiles(files) = fact(state).unwrap_or_default();
+    lines.extend(files.iter().map(|it| match it.rsplit_once('.') {
+            Some((_, "snap")) => format!(
+                "the data that was given up in {it}, until you remove it; `baoctl snapshot get` reads it"
+            ),
+            _ => format!("the Raft log that was given up in {it}, until you remove it"),
+        }));
+    lines
+}
+
+/// The same, with the Raft files that were moved aside.
+pub(super) fn list_given_up(state: &State) -> Vec<String> {
+    let mut lines = list_given_up_files(state);
+    lines.push(
+        "Raft files that were moved aside on their volumes, until `baoctl cleanup` removes them"
+            .to_owned(),
+    );
+    lines
+}

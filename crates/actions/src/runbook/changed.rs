@@ -1,0 +1,38 @@
+//! Compares a runbook with the one that a run started with.
+
+use similar::TextDiff;
+
+use super::model::Runbook;
+use crate::action::is_kind;
+use baoctl_core::journal::State;
+
+/// A unified diff of two runbooks; empty if they are equal.
+pub fn diff(old: &str, new: &str) -> String {
+    TextDiff::from_lines(old, new)
+        .unified_diff()
+        .context_radius(3)
+        .header("runbook of the journal", "runbook now")
+        .to_string()
+}
+
+impl Runbook {
+    /// Lists recorded actions that this runbook no longer has in their position, one line each. An edit may
+    /// change what is still to come, but not what has acted.
+    pub fn contradictions(&self, state: &State) -> Vec<String> {
+        let mut lines = Vec::new();
+        for ((step, index), it) in state.actions() {
+            let was = &it.kind;
+            let now = match self.step(step).and_then(|its| its.actions.get(*index)) {
+                // The actions that end each run are in no runbook.
+                _ if !is_kind(was) || it.intents == 0 && it.result.is_none() => continue,
+                Some(action) if action.kind() == was => continue,
+                Some(action) => format!("now `{}`", action.kind()),
+                None => "missing now".to_owned(),
+            };
+            lines.push(format!(
+                "action {index} of step `{step}` was `{was}` and is {now}"
+            ));
+        }
+        lines
+    }
+}

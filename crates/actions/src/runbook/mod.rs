@@ -1,0 +1,21 @@
+//! Runbooks: a migration as YAML. This module reads and validates them and holds the built-in ones.
+
+mod changed;
+mod embedded;
+mod error;
+mod load;
+mod members;
+mod model;
+mod order;
+mod parameters;
+mod raw;
+mod schema;
+mod type_errors;
+mod validate;
+
+pub use baoctl_checks::contract::ManualStep;
+pub use changed::diff;
+pub use embedded::{EMBEDDED, Loaded};
+pub use error::{Error, Finding, Result, Severity};
+pub use model::{Runbook, Step, VERSION};
+pub use schema::schema;

@@ -1,0 +1,174 @@
+//! Validates the meaning of a runbook. It reports every finding, not only the first.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use serde_json::json;
+use serde_saphyr::{Location, Spanned};
+
+use super::error::{Findings, suggest};
+use super::members::check_members;
+use super::order::{check_counts, check_order};
+use super::parameters::check_parameters;
+use super::raw::RawRunbook;
+use crate::action::{ActionSpec, has_property};
+use baoctl_checks::contract::{Property, RunKind};
+use baoctl_core::journal::CLEANUP;
+
+/// The most actions of a runbook, and the most steps.
+const MAX_ACTIONS: usize = 1000;
+
+/// An action with its step and its position in the text.
+pub(super) struct LocatedAction<'a> {
+    pub step: usize,
+    pub action: &'a ActionSpec,
+    pub at: Location,
+}
+
+impl LocatedAction<'_> {
+    pub(super) fn kind(&self) -> &'static str {
+        self.action.kind()
+    }
+}
+
+/// Validates a runbook. Programs with a relative path are looked up in `directory`.
+pub(super) fn validate(runbook: &RawRunbook, directory: Option<&Path>, findings: &mut Findings) {
+    let mut actions = Vec::new();
+    for (step, raw) in runbook.steps.value.iter().enumerate() {
+        for it in &raw.actions.value {
+            let (action, at) = (&it.value.0, it.referenced);
+            actions.push(LocatedAction { step, action, at });
+        }
+    }
+    if actions.len().max(runbook.steps.value.len()) > MAX_ACTIONS {
+        let why = format!("it has more actions or steps than the limit of {MAX_ACTIONS}");
+        return findings.error(runbook.steps.referenced, why);
+    }
+    check_texts(runbook, findings);
+    check_operation(runbook, &actions, findings);
+    check_order(&actions, findings);
+    check_counts(runbook.steps.referenced, &actions, findings);
+    check_rewinds(runbook, &actions, findings);
+    check_members(&runbook.replicas, &actions, findings);
+    check_parameters(runbook, &actions, directory, findings);
+}
+
+/// Reports empty texts and lists, and names that cannot be used.
+fn check_texts(runbook: &RawRunbook, findings: &mut Findings) {
+    let (name, steps) = (&runbook.name, &runbook.steps);
+    check_name("name", name, findings);
+    check_text("title", &runbook.title, findings);
+    if steps.value.is_empty() {
+        findings.error(steps.referenced, "`steps` is empty");
+    }
+    let mut first: BTreeMap<&str, Location> = BTreeMap::new();
+    for step in &steps.value {
+        let (id, at) = (step.id.value.as_str(), step.id.referenced);
+        check_name("id", &step.id, findings);
+        check_text("title", &step.title, findings);
+        check_text("rollback", &step.rollback, findings);
+        if step.actions.value.is_empty() {
+            findings.error(step.actions.referenced, "`actions` is empty");
+        }
+        if id == CLEANUP {
+            findings.error(at, format!("id `{id}` is reserved for `baoctl {id}`"));
+        }
+        let earlier = *first.entry(id).or_insert(at);
+        if earlier != at {
+            let line = earlier.line();
+            findings.error(at, format!("id `{id}` is already used in line {line}"));
+        }
+    }
+}
+
+fn check_name(field: &str, name: &Spanned<String>, findings: &mut Findings) {
+    if !is_kebab(&name.value) {
+        let message = format!(
+            "{field} `{}` must be lower-case words with hyphens, such as `my-{field}`",
+            name.value
+        );
+        findings.error(name.referenced, message);
+    }
+}
+
+fn check_text(field: &str, text: &Spanned<String>, findings: &mut Findings) {
+    if is_blank(&text.value) {
+        findings.error(text.referenced, format!("`{field}` is empty"));
+    }
+}
+
+/// Reports an `operation` that the actions do not carry out: a run would get the wrong checks.
+fn check_operation(runbook: &RawRunbook, actions: &[LocatedAction], findings: &mut Findings) {
+    let Some(named) = &runbook.operation else {
+        return;
+    };
+    let find = |kind: &str| actions.iter().find(|it| it.kind() == kind);
+    let spell = |kind: RunKind| json!(kind).as_str().unwrap_or_default().to_owned();
+    let (own, marker) = (spell(named.value), named.value.marker());
+    if find(marker).is_none() {
+        let why = format!("`operation: {own}` needs the action `{marker}`");
+        return findings.error(named.referenced, why);
+    }
+    let other = RunKind::of_actions(|kind| find(kind).is_some()).filter(|it| *it != named.value);
+    if let Some((other, action)) = other.and_then(|it| Some((spell(it), find(it.marker())?))) {
+        let why = format!(
+            "`{}` belongs to `operation: {other}`, but this runbook has `operation: {own}`",
+            action.kind()
+        );
+        findings.error(action.at, why);
+    }
+}
+
+/// Reports a `rewind-to` from which a run cannot repeat its steps.
+fn check_rewinds(runbook: &RawRunbook, actions: &[LocatedAction], findings: &mut Findings) {
+    for (index, it) in actions.iter().enumerate() {
+        let (ActionSpec::Restore { rewind_to } | ActionSpec::MoveNamespaces { rewind_to }) =
+            it.action
+        else {
+            continue;
+        };
+        let steps = runbook.step_ids();
+        if let Some(wrong) = rewind_error(&steps, &actions[..index], it.step, rewind_to) {
+            findings.error(it.at, format!("`rewind-to: {rewind_to}` {wrong}"));
+        }
+    }
+}
+
+/// Says why a run cannot rewind from one step to another.
+fn rewind_error(
+    steps: &[&str],
+    earlier: &[LocatedAction],
+    from: usize,
+    to: &str,
+) -> Option<String> {
+    let Some(step) = steps.iter().position(|it| *it == to) else {
+        return Some(format!("is not a step{}", suggest(to, steps)));
+    };
+    if step > from {
+        return Some("is a later step: name an earlier one".to_owned());
+    }
+    let init = earlier.iter().find(|it| it.kind() == "init");
+    if let Some(init) = init.filter(|init| step > init.step) {
+        return Some(format!(
+            "comes after `init` in line {}: a new restore needs a new temporary cluster",
+            init.at.line()
+        ));
+    }
+    let mut repeated = earlier.iter().rev().filter(|it| it.step >= step);
+    let repeated = repeated.find(|it| has_property(it.kind(), Property::NoRewind))?;
+    Some(format!(
+        "would repeat `{}` in line {}, which a run does only once",
+        repeated.kind(),
+        repeated.at.line()
+    ))
+}
+
+pub(super) fn is_blank(text: &str) -> bool {
+    text.trim().is_empty()
+}
+
+fn is_kebab(text: &str) -> bool {
+    let is_valid = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
+    text.split('-')
+        .all(|word| !word.is_empty() && word.bytes().all(is_valid))
+}

@@ -1,0 +1,368 @@
+//! Checks if a cluster on Raft is healthy. Nothing changes, and no server starts.
+//!
+//! A check fails if clients or the data are affected now. It warns of what a later fault would cost.
+
+mod members;
+mod scheduled;
+mod snapshots;
+
+use std::sync::Arc;
+
+use indicatif::HumanBytes;
+
+use self::members::Members;
+pub use self::snapshots::judge_snapshot;
+use super::reads::{self, ObservedReads};
+use super::{Findings, other_cluster, plan_repository};
+use crate::context::{
+    Context, Error, FOLLOW_LIMIT, Keys, MountAnswers, Namespaces, Remedy, Result, SPARE_BYTES,
+    START_PLUGIN, Source, Survey, VolumeStores, blocking, is_set_back,
+};
+use baoctl_bao::{SealStatus, read_shares};
+use baoctl_core::event::{Fanout, Level};
+use baoctl_core::model::{CheckStatus, Finding, StorageKind, counted, parse_version};
+use baoctl_platform::SecretName;
+
+/// The files of a server hold its data, the log of it and free pages: up to this many times the data.
+const USUAL_GROWTH: u64 = 4;
+
+const MOUNTS: &str = "server-mounts";
+const STORE: &str = "space-store";
+const STORE_ENTRIES: &str = "raft-entries";
+
+/// The purpose of a command, and the command.
+type NextStep = (&'static str, String);
+
+/// The cluster to check.
+pub struct HealthCheck<'a> {
+    pub ctx: &'a Context,
+    /// Adds the flags of the target to a command of baoctl.
+    pub command: &'a dyn Fn(&str) -> String,
+}
+
+/// The result of a health check.
+pub struct HealthReport {
+    pub findings: Vec<Finding>,
+    pub is_served: bool,
+    /// The repair of a broken cluster, or the commands that improve a healthy one.
+    pub next: Vec<NextStep>,
+}
+
+/// True if the current data is on Raft, whatever the release is configured for now.
+pub async fn has_moved(ctx: &Context) -> Result<bool> {
+    let release = ctx.platform.release().await;
+    if !release.is_ok_and(|it| it.storage == StorageKind::Raft) {
+        return is_set_back(ctx).await;
+    }
+    // A pod keeps the old storage until it restarts.
+    let first = ctx.first()?;
+    if ctx.platform.instance(&first).await?.is_some()
+        && let Ok(status) = ctx.node(&first)?.seal_status().await
+        && status.storage_type != StorageKind::Raft.name()
+    {
+        return Ok(ctx.arguments.history.is_moved);
+    }
+    // The old data may have lost its migration lock since.
+    let history = &ctx.arguments.history;
+    if history.is_moved
+        && ctx
+            .platform
+            .volume(&first)
+            .await
+            .is_ok_and(|it| it.raft_files)
+    {
+        let survey = Survey::observe_servers(ctx).await?;
+        let mut ids = survey
+            .members
+            .iter()
+            .filter_map(|it| it.cluster_id())
+            .peekable();
+        if ids.peek().is_none() || ids.any(|it| Some(it) == history.cluster_id.as_ref()) {
+            return Ok(true);
+        }
+    }
+    let mut unshown = Findings::new(Arc::new(Fanout::default()));
+    let Some(other) = other_cluster::find(ctx, &mut unshown).await? else {
+        return Ok(true);
+    };
+    // After a move by hand the old data has no migration lock.
+    unshown.list.clear();
+    other_cluster::check(ctx, other, &mut unshown).await?;
+    Ok(unshown
+        .list
+        .iter()
+        .any(|it| it.id == other_cluster::LEFT_BEHIND && it.status == CheckStatus::Fail))
+}
+
+impl HealthCheck<'_> {
+    /// Says whether clients are served, and makes every check that this leaves possible.
+    pub async fn run(&self) -> Result<HealthReport> {
+        let (ctx, mut found) = (self.ctx, Findings::new(self.ctx.observer.clone()));
+        let keys = self.read_keys().await?;
+        let members = self.observe_members(&keys, FOLLOW_LIMIT).await?;
+        let is_served = members.situation.is_served;
+        ctx.note(
+            if is_served { Level::Info } else { Level::Warn },
+            &members.situation.verdict,
+        );
+        self.check_members(&members, &mut found)?;
+        if let Some(platform) = ctx.platform.surroundings() {
+            found.extend(platform.inspect_initializers().await);
+        }
+        // A volume that cannot be read has a finding of its own.
+        if let Ok(stores) = VolumeStores::observe(ctx).await
+            && !members.is_set_back()
+        {
+            Box::pin(super::unused_stores::check_beside_raft(
+                ctx, &stores, &mut found,
+            ))
+            .await;
+        }
+        let mut next = Vec::new();
+        if is_served {
+            next = self.check_served(&members, keys, &mut found).await?;
+        }
+        next.retain(|_| found.list.iter().all(|it| it.status != CheckStatus::Fail));
+        next.extend(self.suggest_repair(&members, &found));
+        next.extend(self.suggest_restore(&members));
+        Ok(HealthReport {
+            findings: found.list,
+            is_served,
+            next,
+        })
+    }
+
+    /// Checks a cluster that serves. Returns the commands that improve it.
+    async fn check_served(
+        &self,
+        members: &Members,
+        keys: Keys,
+        found: &mut Findings,
+    ) -> Result<Vec<NextStep>> {
+        let (ctx, serving) = (self.ctx, members.list_serving());
+        if let Err(error) = ctx.platform.volume(&ctx.first()?).await {
+            let why =
+                format!("not checked if a volume has data that has not moved to Raft: {error}");
+            let hint = "if secrets are missing: `baoctl docs rescue`";
+            found.warn("data-left-behind", why, hint);
+        }
+        let Some((_, status)) = serving.first() else {
+            return Ok(Vec::new());
+        };
+        super::seal::check(ctx, status, found).await?;
+        self.check_unsealer(status, found).await;
+        let (mut voters, mut data) = (None, Source::default());
+        let mut seen = ObservedReads::default();
+        if let Some(keys) = self.check_token(&serving[0].0, keys.clone(), found).await? {
+            for (member, _) in &serving {
+                self.check_unseals(member, found).await;
+                let read = self.check_snapshot(member, &keys, &mut seen, found).await;
+                let read = found.or_unknown("keys-snapshot", read).flatten();
+                data = read.filter(|it| it.bytes > data.bytes).unwrap_or(data);
+            }
+            let counted = self
+                .check_voters(members, &serving[0].0, &keys, found)
+                .await;
+            voters = found.or_unknown("raft-voters", counted);
+            let asked = self
+                .check_mounts(&serving[0].0, &keys, data.namespaces, found)
+                .await;
+            found.or_unknown(MOUNTS, asked);
+        }
+        if voters.unwrap_or(serving.len()) > 1 {
+            reads::check_cluster(ctx, &status.version, &seen, found).await?;
+        }
+        let land = ctx
+            .repository
+            .as_ref()
+            .map_or("land --repo DIR", |_| "land");
+        let [land, schedule] = [land, "backup --schedule"].map(self.command);
+        let (first, scheduler) = (ctx.first()?, ctx.platform.scheduler());
+        if let Some(platform) = ctx.platform.surroundings() {
+            found.extend(platform.inspect_health(&land, &schedule).await?);
+        } else if let Some(timer) = scheduler.and_then(|it| it.check_timer(&first, &schedule)) {
+            scheduled::check_host_schedule(timer, keys, found).await?;
+        } else {
+            let hint = self.suggest("backup");
+            found.warn("raft-backup", "local servers have no schedule", hint);
+        }
+        for (member, _) in &serving {
+            let volume = ctx.platform.volume(member).await.map_err(Into::into);
+            if let Some(volume) = found.or_unknown("space-volumes", volume) {
+                found.add(judge_space(member, volume.free_bytes, data.bytes));
+            }
+            if let Some(repairs) = ctx.platform.repairs().filter(|_| data.bytes > 0) {
+                let files = repairs.measure_raft_files(member).await.map_err(Into::into);
+                let files = found.or_unknown(STORE, files);
+                found.extend(Vec::from_iter(
+                    files.map(|it| judge_files(member, it, data.bytes)),
+                ));
+            }
+        }
+        self.check_repository(found).await?;
+        let mut next = self.list_improvements(status, voters);
+        if found.remedy == Some(Remedy::RotateKeys) {
+            let rotate = (self.command)("rotate-keys --shares N --threshold N");
+            next = vec![("before any other change", rotate)];
+        }
+        Ok(next)
+    }
+
+    /// Asks each mount and auth method: one whose plugin is missing fails only its own clients.
+    async fn check_mounts(
+        &self,
+        member: &str,
+        keys: &Keys,
+        children: u64,
+        found: &mut Findings,
+    ) -> Result<()> {
+        let (node, token) = (self.ctx.node(member)?, &keys.token);
+        let namespaces = Namespaces::read(node.as_ref(), token, children).await?;
+        let answers = MountAnswers::ask(
+            namespaces,
+            node.as_ref(),
+            std::slice::from_ref(&node),
+            token,
+        )
+        .await?;
+        for route in answers.silent.keys() {
+            found.fail(MOUNTS, format!("{route} does not answer"), START_PLUGIN);
+        }
+        if let Some(why) = answers.unasked.first() {
+            found.or_unknown::<()>(MOUNTS, Err(Error::refused(why)));
+        } else if answers.silent.is_empty() {
+            found.pass(
+                MOUNTS,
+                format!("each of the {} answers", counted(answers.count, "mount")),
+            );
+        }
+        Ok(())
+    }
+
+    /// Returns a command on this target, as a hint shows it.
+    fn suggest(&self, command: &str) -> String {
+        format!("`{}`", (self.command)(command))
+    }
+
+    async fn check_unsealer(&self, status: &SealStatus, found: &mut Findings) {
+        let id = "server-restart";
+        let unsealer = match self.ctx.platform.surroundings() {
+            _ if status.recovery_seal => Ok(Some("the seal".to_owned())),
+            Some(platform) => platform.find_unsealer().await.map_err(Into::into),
+            None => Ok(None),
+        };
+        let secret = self.ctx.platform.secret(SecretName::Unseal).await;
+        let in_secret = secret.ok().flatten().map(|it| read_shares(&it).len());
+        match found.or_unknown(id, unsealer) {
+            Some(Some(name))
+                if !status.recovery_seal && in_secret.is_some_and(|it| it < status.t as usize) =>
+            {
+                let why = format!(
+                    "the unseal Secret has fewer than the {} that {name} needs",
+                    counted(status.t, "share")
+                );
+                found.warn(
+                    id,
+                    why,
+                    "unless it has them from elsewhere, write today's shares into it",
+                );
+            }
+            Some(Some(name)) => found.pass(id, format!("{name} unseals a member that restarts")),
+            Some(None) => found.warn(
+                id,
+                format!(
+                    "a member that restarts needs {}, and baoctl knows of nothing that unseals it",
+                    counted(status.t, "share")
+                ),
+                format!(
+                    "let it unseal itself: `{}`",
+                    (self.command)("migrate-seal --seal FILE")
+                ),
+            ),
+            None => {}
+        }
+    }
+
+    /// Compares the storage, the members and the unseal key in Git with those that run.
+    async fn check_repository(&self, found: &mut Findings) -> Result<()> {
+        let Some(plan) = plan_repository(self.ctx).await? else {
+            return Ok(());
+        };
+        let id = "repository-change";
+        let root = baoctl_core::model::quote(&plan.root.to_string_lossy());
+        let hint = self.suggest(&format!("land --repo {root}"));
+        match found.or_unknown(id, blocking(move || plan.prepare()).await) {
+            Some(change) if change.is_empty() => found.pass(id, change.describe_empty()),
+            Some(change) => {
+                let why = format!("Git lacks: {}", change.titles.join("; "));
+                found.warn(id, why, &hint);
+            }
+            None => {}
+        }
+        if let Err(error) = super::compare_unseal_key(self.ctx).await {
+            found.warn("repository-unseal-key", error.to_string(), hint);
+        }
+        Ok(())
+    }
+
+    fn list_improvements(&self, status: &SealStatus, voters: Option<usize>) -> Vec<NextStep> {
+        let mut steps = Vec::new();
+        if voters == Some(1) && !self.ctx.platform.stops_sealed_source() {
+            steps.push(("for three voters", (self.command)("scale")));
+        }
+        if !status.recovery_seal {
+            let command = (self.command)("migrate-seal --seal FILE");
+            steps.push(("for auto-unseal", command));
+        }
+        if parse_version(&status.version) < vec![2, 7] {
+            steps.push(("for OpenBao 2.7", (self.command)("upgrade --to VERSION")));
+        }
+        steps
+    }
+}
+
+fn judge_space(member: &str, free: u64, data: u64) -> Finding {
+    let id = "space-volumes";
+    let hint = "free some space there, or use a larger volume";
+    let found = format!("{member} has {} free", HumanBytes(free));
+    if free < SPARE_BYTES {
+        Finding::fail(id, found, hint)
+    } else if free < SPARE_BYTES + 2 * data {
+        let why = found + ", too little for a snapshot from the leader";
+        Finding::warn(id, why, hint)
+    } else if data == 0 {
+        let why = found + ", and the size of its data is unknown";
+        Finding::warn(id, why, "give a token that may read snapshots")
+    } else {
+        Finding::pass(id, found)
+    }
+}
+
+/// A store never shrinks, so deleted data keeps its space.
+fn judge_files(member: &str, files: u64, data: u64) -> Finding {
+    let found = format!(
+        "the Raft files of {member} take {} for {} of data",
+        HumanBytes(files),
+        HumanBytes(data)
+    );
+    if files > SPARE_BYTES + USUAL_GROWTH * data {
+        let hint = "they never shrink: `baoctl docs repair` says how to get the space back";
+        return Finding::warn(STORE, found, hint);
+    }
+    Finding::pass(STORE, found)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn volume_needs_room_for_a_second_copy_of_the_store() {
+        assert_eq!(judge_space("a", 1 << 30, 0).status, CheckStatus::Warn);
+        let status = |free: u64| judge_space("a", free << 20, 100 << 20).status;
+        assert_eq!(
+            [63, 263, 264].map(status),
+            [CheckStatus::Fail, CheckStatus::Warn, CheckStatus::Pass]
+        );
+    }
+}

@@ -1,0 +1,50 @@
+//! Judges the schedule of a host by its newest file.
+
+use std::path::{Path, PathBuf};
+
+use crate::check::{Findings, SnapshotFile};
+use crate::context::{Keys, Result, blocking};
+use baoctl_core::model::{CheckStatus, Finding, SilentMeter};
+
+/// Adds the finding about a timer, once the file that it has saved last is opened.
+pub(super) async fn check_host_schedule(
+    (mut finding, newest): (Finding, Option<PathBuf>),
+    keys: Keys,
+    found: &mut Findings,
+) -> Result<()> {
+    if let Some(file) = newest {
+        let (job, name) = (finding.message, file.display().to_string());
+        finding.message = match blocking(move || Result::Ok(open_file(&file, &keys))).await? {
+            Ok(result) => format!("{job}; {name} {result}"),
+            Err(flaw) => {
+                finding.status = CheckStatus::Warn;
+                format!("{job}, but {name} {flaw}")
+            }
+        };
+    }
+    if finding.status == CheckStatus::Pass {
+        finding.hint.clear();
+    }
+    found.add(finding);
+    Ok(())
+}
+
+/// Says how far a snapshot was tested, or what is wrong with it.
+fn open_file(path: &Path, keys: &Keys) -> std::result::Result<&'static str, String> {
+    let file = SnapshotFile::read(path, &SilentMeter).map_err(|it| format!("is damaged: {it}"))?;
+    let needed = file.seal().map_or(1, |it| it.secret_threshold as usize);
+    if file.has_auto_seal() {
+        return Ok("is whole, and was not opened: that takes a server with its seal");
+    } else if keys.count_distinct_shares() < needed {
+        return Ok("is whole, and was not opened: that takes more shares than are given");
+    } else if file.open(keys).is_err() {
+        return Err("needs other shares than these".to_owned());
+    }
+    match file
+        .find_flaw(keys)
+        .unwrap_or_else(|it| Some(it.to_string()))
+    {
+        Some(flaw) => Err(format!("is not sound: {flaw}")),
+        None => Ok("opens with these shares"),
+    }
+}

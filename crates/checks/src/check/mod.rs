@@ -1,0 +1,347 @@
+//! The preflight checks: each judges one condition of a run and says what to do when it fails.
+//!
+//! A check's identifier begins with the heading that it is shown under, for example
+//! `data-namespaces`.
+
+mod addresses;
+mod cluster;
+mod completeness;
+mod damage;
+mod data;
+mod engines;
+mod entry_sizes;
+mod external;
+mod health;
+mod joining_server;
+mod keys;
+mod migrator;
+mod next_start;
+mod origin;
+mod other_cluster;
+mod other_release;
+mod overwrite;
+mod reachable;
+mod reads;
+mod release;
+mod repair;
+mod repository;
+mod request;
+mod restored_audit;
+mod risks;
+mod seal;
+mod server;
+mod snapshot;
+mod snapshot_contents;
+mod snapshot_file;
+mod snapshot_keys;
+mod snapshot_target;
+mod snapshot_token;
+mod space;
+mod stopped_server;
+mod stores;
+mod unused_stores;
+
+use std::fmt::Display;
+use std::sync::Arc;
+
+use serde_json::json;
+
+pub use addresses::{AddressTest, test_addresses};
+pub use cluster::are_shares_in_force;
+pub use completeness::require_complete_source;
+pub use damage::list_damage;
+pub use data::{NAMESPACE_RUNBOOK, NOT_MOVED, TESTED_VERSION};
+pub use external::require_all_rows;
+pub use health::{HealthCheck, has_moved, judge_snapshot};
+pub use other_release::{find_source_reconcilers, split_source_reconcilers};
+pub use overwrite::check_replacement;
+pub use repository::{
+    compare_unseal_key, list_key_writers, plan_repository, read_live, wanted_release, wanted_update,
+};
+pub use risks::RISKS;
+pub use snapshot::find_existing_data;
+pub use snapshot_contents::DECRYPTS;
+pub use snapshot_file::SnapshotFile;
+pub(crate) use snapshot_keys::KEYS_SNAPSHOT;
+pub use snapshot_keys::{RETIRED_KEY, SealedSums, open_keyring_of};
+pub use snapshot_target::find_way_past_data;
+
+use crate::context::{
+    CheckGroup, CheckedCluster, Context, Error, Fact, JoiningServer, Remedy, Result, Snapshot,
+    Source,
+};
+use baoctl_bao::SealStatus;
+use baoctl_core::event::{Event, Observer};
+use baoctl_core::model::{CheckStatus, Finding, StorageKind};
+use baoctl_platform::{RaftSwitch, Volume};
+
+/// The result of all checks.
+#[derive(Debug)]
+pub struct Checked {
+    /// One finding per check, in the order of the checks.
+    pub findings: Vec<Finding>,
+    /// The source, if the checks could read enough of it.
+    pub source: Option<Source>,
+    /// The snapshot that is restored in place of a server's data.
+    pub snapshot: Option<Snapshot>,
+    /// The server that joins a cluster, if there is one to join.
+    pub joining: Option<JoiningServer>,
+}
+
+/// Collects findings and shows each at once.
+struct Findings {
+    observer: Arc<dyn Observer>,
+    list: Vec<Finding>,
+    /// The cure that a check has named.
+    remedy: Option<Remedy>,
+    risks: risks::OpenRisks,
+}
+
+impl Findings {
+    fn new(observer: Arc<dyn Observer>) -> Self {
+        let list = Vec::new();
+        Self {
+            observer,
+            list,
+            remedy: None,
+            risks: risks::OpenRisks::default(),
+        }
+    }
+
+    /// Returns the named cure, or that which follows from the group of a failed check.
+    fn choose_remedy(&self) -> Remedy {
+        let is_of_keys = |it: &Finding| it.status == CheckStatus::Fail && it.group == "keys";
+        let keys = self
+            .list
+            .iter()
+            .any(is_of_keys)
+            .then_some(Remedy::OtherKeys);
+        self.remedy.clone().or(keys).unwrap_or(Remedy::ByHand)
+    }
+
+    /// Ends checks outside the preflight. One that has failed is an [`Error::Preflight`].
+    fn require_no_failure(self) -> Result<()> {
+        let (of, remedy, mut failed) = (self.list.len(), self.choose_remedy(), self.list);
+        failed.retain(|it| it.status == CheckStatus::Fail);
+        if failed.is_empty() {
+            return Ok(());
+        }
+        Err(Error::Preflight { failed, of, remedy })
+    }
+
+    fn add(&mut self, finding: Finding) {
+        let finding = self.risks.weigh(finding);
+        self.observer.observe(&Event::Check(finding.clone()));
+        self.list.push(finding);
+    }
+
+    fn extend(&mut self, findings: Vec<Finding>) {
+        for finding in findings {
+            self.add(finding);
+        }
+    }
+
+    fn pass(&mut self, id: &str, message: impl Into<String>) {
+        self.add(Finding::pass(id, message));
+    }
+
+    fn warn(&mut self, id: &str, message: impl Into<String>, hint: impl Into<String>) {
+        self.add(Finding::warn(id, message, hint));
+    }
+
+    fn fail(&mut self, id: &str, message: impl Into<String>, hint: impl Into<String>) {
+        self.add(Finding::fail(id, message, hint));
+    }
+
+    /// Passes or fails with the same message.
+    fn require(&mut self, id: &str, holds: bool, message: String, hint: &str) {
+        if holds {
+            self.pass(id, message);
+        } else {
+            self.fail(id, message, hint);
+        }
+    }
+
+    /// Returns the value of a result, or fails with its error.
+    fn accept<T>(
+        &mut self,
+        id: &str,
+        result: std::result::Result<T, impl Display>,
+        hint: &str,
+    ) -> Option<T> {
+        result
+            .map_err(|it| self.fail(id, it.to_string(), hint))
+            .ok()
+    }
+
+    /// Returns the value of a result, or warns that the check was not made.
+    fn or_unknown<T>(&mut self, id: &str, result: Result<T>) -> Option<T> {
+        let hint = "repeat the command. `baoctl docs policy` and `baoctl docs rbac` have the rights that it needs";
+        let warn = |it| self.warn(id, format!("not checked: {it}"), hint);
+        result.map_err(warn).ok()
+    }
+
+    /// Reads a member's volume. `None` with a warning if only a run can do that.
+    async fn read_volume(
+        &mut self,
+        ctx: &Context,
+        member: &str,
+        id: &str,
+    ) -> Result<Option<Volume>> {
+        match ctx.platform.volume(member).await {
+            Err(baoctl_platform::Error::NotInDryRun(why)) => {
+                let hint =
+                    "you can ignore this warning: each run repeats this check before the outage";
+                self.warn(id, why, hint);
+                Ok(None)
+            }
+            volume => Ok(Some(volume?)),
+        }
+    }
+}
+
+/// Runs every check. An error means that a check could not be made at all.
+///
+/// Also returns the remedy of those that failed.
+pub async fn run_preflight(ctx: &Context) -> Result<(Checked, Remedy)> {
+    let mut findings = Findings::new(ctx.observer.clone());
+    findings.risks = risks::OpenRisks::of(ctx);
+    let (mut source, mut snapshot, mut joining) = (None, None, None);
+    for group in ctx.checks {
+        let findings = &mut findings;
+        match group {
+            CheckGroup::Platform | CheckGroup::PlatformWithKey => {
+                let keeps_key = *group == CheckGroup::PlatformWithKey
+                    || baoctl_platform::find_auto_seal(ctx.platform.as_ref())
+                        .await
+                        .is_some();
+                let inspected = match ctx.platform.in_cluster() {
+                    Some(release) if keeps_key => release.inspect_with_key(),
+                    _ => ctx.platform.inspect(),
+                };
+                findings.extend(inspected.await?);
+            }
+            CheckGroup::Repository => repository::check(ctx, findings).await?,
+            CheckGroup::Source => source = check_source(ctx, findings).await?,
+            CheckGroup::OtherRelease => source = other_release::check(ctx, findings).await?,
+            CheckGroup::NewMembers => source = cluster::check(ctx, findings).await?,
+            CheckGroup::Server if ctx.is_repair() => source = repair::check(ctx, findings).await?,
+            CheckGroup::Server => source = cluster::check_server(ctx, findings).await?,
+            CheckGroup::Request => {
+                if next_start::has_unloaded_seal(ctx, findings).await? {
+                    continue;
+                }
+                let (found, cluster) = Box::pin(request::check(ctx, findings)).await?.unzip();
+                source = found;
+                let fact = cluster.map(|it| (CheckedCluster::NAME.to_owned(), json!(it)));
+                ctx.add_facts(fact.into_iter().collect());
+            }
+            CheckGroup::Snapshot => {
+                let checked = snapshot::check(ctx, ctx.given_snapshot()?, findings).await?;
+                (source, snapshot) = checked.unzip();
+            }
+            CheckGroup::JoiningServer => {
+                joining = joining_server::check(ctx, ctx.cluster()?, findings).await?;
+            }
+        }
+    }
+    let remedy = findings.choose_remedy();
+    let checked = Checked {
+        findings: findings.list,
+        source,
+        snapshot,
+        joining,
+    };
+    Ok((checked, remedy))
+}
+
+async fn check_source(ctx: &Context, findings: &mut Findings) -> Result<Option<Source>> {
+    external::observe(ctx).await?;
+    let other_cluster = Box::pin(stores::choose_source(ctx, findings)).await?;
+    release::check(ctx, other_cluster, findings).await?;
+    let server = server::check(ctx, other_cluster, findings).await?;
+    migrator::check(ctx, other_cluster, findings).await?;
+    let data = match data::check(ctx, server.as_ref(), findings).await {
+        Err(Error::Platform(baoctl_platform::Error::NotInDryRun(why))) => {
+            let hint =
+                "a run checks the data, and tests the keys on it, before it changes anything";
+            findings.warn("data-entries", why, hint);
+            return Ok(None);
+        }
+        checked => checked?,
+    };
+    space::check(ctx, &ctx.platform.members(), data.bytes, findings).await?;
+    let Some(mut server) = server else {
+        return Ok(None);
+    };
+    if !server.sealed && !ctx.lacks_token().await? {
+        server::check_upload_speed(ctx, data.bytes, findings).await?;
+    }
+    let release = ctx.platform.release().await?;
+    let is_downgraded = server.sealed && release.version != server.version;
+    let switch = RaftSwitch {
+        version: (is_downgraded && ctx.platform.can_set_version()).then(|| server.version.clone()),
+        ..RaftSwitch::new(ctx.replicas, data.max_entry_size)
+    };
+    release::check_switch(ctx, &switch, findings).await;
+    server.cluster_id = server
+        .cluster_id
+        .or(ctx.find::<Source>().map(|it| it.cluster_id));
+    let storage = other_cluster.map_or(release.storage, |_| StorageKind::File);
+    Ok(Some(Source {
+        was_down: server.sealed,
+        downgrade: switch.version,
+        other_cluster,
+        ..describe_source(&server, storage, data)
+    }))
+}
+
+/// Adds what a server says of itself to the numbers and sizes of its data.
+fn describe_source(status: &SealStatus, storage: StorageKind, data: Source) -> Source {
+    Source {
+        version: status.version.clone(),
+        storage,
+        shares: status.n,
+        threshold: status.t,
+        cluster_id: status.cluster_id.clone().unwrap_or_default(),
+        ..data
+    }
+}
+
+/// Adds the failure of an action that lacks something, for example its program.
+pub fn fail_requirement(ctx: &Context, why: String, checked: &mut Checked) {
+    let hint = "provide it before you start the run";
+    let finding = Finding::fail("runbook-requirements", why, hint);
+    ctx.observer.observe(&Event::Check(finding.clone()));
+    checked.findings.push(finding);
+}
+
+/// True for a warning of a harm that follows from the consent: a question never leaves it out.
+pub fn is_for_consent(finding: &Finding) -> bool {
+    let harms = [
+        reads::PLANNED,
+        other_cluster::LEFT_BEHIND,
+        unused_stores::OTHER_STORE,
+        completeness::EMPTY_FILES,
+        completeness::UNOWNED,
+        "cluster-owner",
+        "host-seal-file",
+        DECRYPTS,
+        snapshot_token::SNAPSHOT_TOKEN,
+    ];
+    finding.is_hazard() || harms.iter().chain(&RISKS).any(|it| *it == finding.id)
+}
+
+/// Counts passed checks and warnings, where none failed.
+pub fn summarize(findings: &[Finding]) -> String {
+    let warnings = findings
+        .iter()
+        .filter(|finding| finding.status == CheckStatus::Warn)
+        .count();
+    let passed = findings.len() - warnings;
+    match warnings {
+        0 => format!("all {passed} checks passed"),
+        1 => format!("{passed} checks passed, 1 warning"),
+        _ => format!("{passed} checks passed, {warnings} warnings"),
+    }
+}

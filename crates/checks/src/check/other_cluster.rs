@@ -1,0 +1,99 @@
+//! Finds a cluster on Raft that runs beside a data directory which was never moved.
+
+use super::unused_stores::{OTHER_STORE, ask};
+use super::{Findings, stopped_server};
+use crate::context::{Context, HandCopy, LeftBehind, OtherCluster, Result, Survey, own_lock};
+use baoctl_bao::SealStatus;
+use baoctl_core::model::StorageKind;
+
+pub(super) const LEFT_BEHIND: &str = "data-left-behind";
+
+/// Finds the cluster of a release that was switched to Raft without its data.
+///
+/// `None` if the release is on its old storage, or if its data was moved, or if the runbook cannot
+/// stop such a cluster.
+pub(super) async fn find(ctx: &Context, findings: &mut Findings) -> Result<Option<OtherCluster>> {
+    let id = LEFT_BEHIND;
+    let release = ctx.platform.release().await?;
+    if release.storage != StorageKind::Raft || !ctx.stops_other_cluster {
+        return Ok(None);
+    }
+    let first = ctx.first()?;
+    let volume = findings.read_volume(ctx, &first, id).await?;
+    if !volume.is_some_and(|volume| volume.file_data) || own_lock::has_lock_of_run(ctx).await? {
+        return Ok(None);
+    }
+    let (replicas, members) = (release.replicas as usize, ctx.platform.members().len());
+    if replicas > members {
+        let why = format!(
+            "the new cluster has {replicas} members, and this run would save only {members}"
+        );
+        let hint = format!("use --voters {replicas}");
+        findings.fail(id, why, hint);
+    }
+    Ok(Some(if find_serving_clusters(ctx).await?.is_empty() {
+        OtherCluster::Down
+    } else {
+        OtherCluster::Serving
+    }))
+}
+
+/// Checks the data directory that the cluster runs beside, and whether the cluster has its data.
+///
+/// [`LEFT_BEHIND`] fails if the cluster has a whole copy of it.
+pub(super) async fn check(
+    ctx: &Context,
+    other: OtherCluster,
+    findings: &mut Findings,
+) -> Result<Option<SealStatus>> {
+    // A `pebbledb` store was compared when the source was chosen.
+    if ctx.find::<LeftBehind>().is_some() {
+        return stopped_server::check_data(ctx, true, findings).await;
+    }
+    let copy = Box::pin(compare_store(ctx)).await;
+    let status = stopped_server::check_data(ctx, true, findings).await?;
+    let (id, serving) = (LEFT_BEHIND, find_serving_clusters(ctx).await?);
+    let cluster = status.as_ref().and_then(|it| it.cluster_id.as_ref());
+    let moves = "`baoctl migrate-raft`, with the same flags, saves what the new cluster holds, stops it, and moves \
+                 this data to Raft";
+    let has_moved = "there is nothing to migrate. To serve the old state of the data again: `baoctl docs roll-back-by-hand`";
+    if let Some(copy) = copy {
+        let why = format!("the volume has a data directory of file storage. The Raft store {copy}");
+        match ctx.choose_store(&copy, StorageKind::Raft) {
+            Some(StorageKind::File) => findings.warn(id, why, moves),
+            Some(_) => findings.fail(id, "the members have this data on Raft already", has_moved),
+            None if copy.is_incomplete => ask(OTHER_STORE, why, StorageKind::Raft, findings),
+            None => ask(id, why, StorageKind::Raft, findings),
+        }
+    } else if let Some(cluster) = cluster.filter(|it| serving.contains(it)) {
+        let why = format!(
+            "the members serve cluster {cluster} from Raft already, and its store was not compared with this data"
+        );
+        let hint = "if you have moved the data by hand, keep the data directory: `baoctl docs moved-by-hand`";
+        findings.fail(id, why, hint);
+    } else {
+        let does = match other {
+            OtherCluster::Down => "serves no clients yet",
+            OtherCluster::Serving => "serves clients",
+        };
+        let why = format!(
+            "the release was switched to Raft without this data, which is intact. A new cluster {does}"
+        );
+        findings.warn(id, why, moves);
+    }
+    Ok(status)
+}
+
+/// Compares the first member's store with the data directory; `None` unless it is a copy of that.
+///
+/// If the store cannot be read now, `stop-other-cluster` compares it before it moves any file.
+async fn compare_store(ctx: &Context) -> Option<HandCopy> {
+    let entries = ctx.hash_store(ctx.platform.stores()?, StorageKind::Raft);
+    ctx.compare_copy(&entries.await.ok()?).await.ok()?
+}
+
+/// Returns the id of the cluster that each unsealed member serves.
+async fn find_serving_clusters(ctx: &Context) -> Result<Vec<String>> {
+    let members = Survey::observe_servers(ctx).await?.members.into_iter();
+    Ok(members.filter_map(|it| it.status?.cluster_id).collect())
+}

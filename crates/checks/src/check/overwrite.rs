@@ -1,0 +1,52 @@
+//! Checks of a snapshot that replaces the data of a cluster.
+
+use super::snapshot::{
+    UNSEALED_SUMS, check_cluster, check_namespaces, check_seal, check_sealed_sums, check_version,
+};
+use super::{Findings, SnapshotFile};
+use crate::context::{CheckedContents, Context, Diagnosis, Result};
+use baoctl_storage::barrier::Barrier;
+
+/// Makes the checks of a restore. Also returns true if the snapshot's audit devices fit the release.
+///
+/// With `keeps_keys`, the barrier, the seal and the audit devices are those of today.
+pub async fn check_replacement(
+    ctx: &Context,
+    (file, is_converted): (&SnapshotFile, bool),
+    barrier: &Barrier,
+    keeps_keys: bool,
+) -> Result<(CheckedContents, bool)> {
+    let (mut findings, release) = (
+        Findings::new(ctx.observer.clone()),
+        ctx.platform.release().await?,
+    );
+    check_namespaces(&mut findings, file);
+    check_version(&mut findings, file, &release);
+    match file.open(&ctx.find_source_keys().await?) {
+        _ if is_converted => {}
+        Ok(opened) => drop(check_sealed_sums(&mut findings, file, opened)),
+        Err(_) => {
+            let why = "a seal or earlier shares have sealed its checksums";
+            findings.warn("snapshot-sealed-sums", why, UNSEALED_SUMS);
+        }
+    }
+    let mut from = ctx.given_snapshot()?.clone();
+    from.cluster_id = from
+        .cluster_id
+        .or(ctx.find::<Diagnosis>().and_then(|it| it.cluster_id));
+    let identity = file.read_identity(barrier);
+    if let Some(it) = findings.accept("snapshot-cluster", identity, "use another snapshot") {
+        check_cluster(&mut findings, &it.id, &from);
+    }
+    if !keeps_keys {
+        check_seal(ctx, &mut findings, file).await;
+    }
+    let keeps_audit = keeps_keys || file.check_audit(ctx, &mut findings, barrier, &release);
+    let contents = file
+        .check_contents(ctx, barrier, &release.version, &mut findings)
+        .await?;
+    let bytes = file.statistics.summarize().bytes;
+    super::space::check(ctx, &ctx.platform.members(), bytes, &mut findings).await?;
+    findings.require_no_failure()?;
+    Ok((contents, keeps_audit))
+}

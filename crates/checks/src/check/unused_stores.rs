@@ -1,0 +1,135 @@
+//! Names the stores on a volume that no server uses, and compares a data directory with its copy.
+
+use super::Findings;
+use crate::context::{Context, Error, HandCopy, LOSE_WRITES_OF, Remedy, Result, VolumeStores};
+use baoctl_core::model::StorageKind;
+use baoctl_platform::FoundStore;
+use baoctl_storage::data_dir::STORES;
+
+pub(super) const OTHER_STORE: &str = "data-other-store";
+const GUIDE: &str = "`baoctl docs moved-by-hand`";
+
+/// Names each store that a migration does not move. It fails for one that may have later writes.
+///
+/// `source` is the storage of the store that moves, if that may be a copy of a data directory.
+pub(super) async fn check_before_move(
+    ctx: &Context,
+    found: &VolumeStores,
+    source: Option<StorageKind>,
+    findings: &mut Findings,
+) -> Result<()> {
+    for store in &found.others {
+        let copy = match compare(ctx, store, source).await {
+            Err(Error::Platform(baoctl_platform::Error::NotInDryRun(_))) => None,
+            copy => copy?,
+        };
+        match copy.as_ref().zip(source) {
+            Some((copy, source)) if ctx.choose_store(copy, source) != Some(source) => {
+                let why = describe(store, source, copy);
+                let is_in_reach = found
+                    .find_left_behind()
+                    .is_some_and(|it| it.files == store.directory);
+                if is_in_reach && ctx.stops_other_cluster {
+                    ask(OTHER_STORE, why, source, findings);
+                } else {
+                    let hint = format!(
+                        "if the data directory counts, configure the server for it again, and migrate. If the \
+                         store counts, give `migrate-raft` the flag --{LOSE_WRITES_OF} file: {GUIDE}"
+                    );
+                    findings.fail(OTHER_STORE, why, hint);
+                }
+            }
+            _ => warn(
+                store,
+                "which this run does not move",
+                copy.as_ref(),
+                findings,
+            ),
+        }
+    }
+    Ok(())
+}
+
+/// Names each store beside that of a cluster on Raft.
+///
+/// It fails if a move by hand has left secrets behind. A run has compared both stores before its move.
+pub(super) async fn check_beside_raft(
+    ctx: &Context,
+    found: &VolumeStores,
+    findings: &mut Findings,
+) {
+    let raft = Some(StorageKind::Raft).filter(|_| found.has_configured);
+    for store in &found.others {
+        match compare(ctx, store, raft).await.ok().flatten() {
+            Some(copy) if copy.lacks_secrets && !ctx.arguments.history.is_moved => {
+                let hint = format!(
+                    "clients wrote those entries after the copy, or have deleted them from Raft since. Keep the \
+                     data directory until you know which: {GUIDE}"
+                );
+                findings.fail(OTHER_STORE, describe(store, StorageKind::Raft, &copy), hint);
+            }
+            copy => warn(store, "which no server uses", copy.as_ref(), findings),
+        }
+    }
+}
+
+/// Fails with the question which of a data directory and its copy on `store` counts.
+pub(super) fn ask(id: &str, why: String, store: StorageKind, findings: &mut Findings) {
+    let (flag, store) = (format!("--{LOSE_WRITES_OF}"), store.name());
+    let hint = format!(
+        "either may have the later writes, so say which one counts. With {flag} {store}, `migrate-raft` moves the \
+         data directory; with {flag} file, the {store} store counts. The other one is kept: {GUIDE}"
+    );
+    findings.remedy = Some(Remedy::RepairWith(vec![
+        format!("{flag} {store}    # the data directory counts"),
+        format!("{flag} file    # the {store} store counts"),
+    ]));
+    findings.fail(id, why, hint);
+}
+
+fn describe(files: &FoundStore, store: StorageKind, copy: &HandCopy) -> String {
+    format!(
+        "the volume also has {files}. The {} store {copy}",
+        store.name()
+    )
+}
+
+/// Compares the configured store with another one; `None` unless it is a copy of that data directory.
+async fn compare(
+    ctx: &Context,
+    other: &FoundStore,
+    configured: Option<StorageKind>,
+) -> Result<Option<HandCopy>> {
+    let both = ctx.platform.stores().zip(configured);
+    let Some((stores, configured)) = both.filter(|_| other.storage == StorageKind::File) else {
+        return Ok(None);
+    };
+    let entries = Box::pin(ctx.hash_store(stores, configured)).await?;
+    let source = stores.source_directory();
+    let chosen = source.get();
+    source.set(Some(other.directory.clone()));
+    let copy = ctx.compare_copy(&entries).await;
+    source.set(chosen);
+    copy
+}
+
+/// Names a store. Only one whose writes are all in the store in use may leave the volume.
+fn warn(store: &FoundStore, fate: &str, copy: Option<&HandCopy>, findings: &mut Findings) {
+    let hint = match copy {
+        Some(copy) if copy.has_all() => format!(
+            "the store in use has all its writes. Move only its directories {} off the volume: the store in use may \
+             lie among the other files",
+            STORES.join(", ")
+        ),
+        Some(copy) => format!("keep it. The store in use {copy}: {GUIDE}"),
+        None => {
+            "keep it: it may have secrets that the store in use lacks. See `baoctl docs rescue`"
+                .to_owned()
+        }
+    };
+    findings.warn(
+        OTHER_STORE,
+        format!("the volume also has {store}, {fate}"),
+        hint,
+    );
+}

@@ -1,0 +1,82 @@
+//! What the operator can do about a failure.
+
+/// The cure of a failure. Hint, next commands, exit code and automatic rollback follow from it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Remedy {
+    /// The same command may succeed.
+    Resume,
+    /// A call may have taken effect, and a resumed run finds out.
+    FindOut,
+    /// The operator changes what the message names, and resumes.
+    ByHand,
+    /// The same, but that takes longer than clients should wait.
+    ByHandOrRollBack,
+    /// The run cannot succeed any more, and the source still has all data.
+    RollBack,
+    /// The stores have writes that the run does not know of.
+    KeepWrites,
+    /// The cluster has to serve all its data first, and `baoctl check` says how.
+    Serve,
+    /// Keys are missing, or are not those of the data.
+    OtherKeys,
+    /// A server has refused the shares.
+    OtherShares,
+    /// A server has refused the token.
+    OtherToken,
+    /// The platform has refused the operator's credentials.
+    GrantAccess,
+    /// The key of a static seal is missing or wrong.
+    SealKey,
+    /// `baoctl repair` comes first.
+    Repair,
+    /// The diagnosis of this repair no longer holds.
+    RepairAgain,
+    /// The rollback of this other run comes first.
+    RollBackRun(uuid::Uuid),
+    /// The same command with more flags: one of these, each perhaps with a comment.
+    RepairWith(Vec<String>),
+    /// The same repair without the flags that give up data.
+    RepairPlainly,
+    /// Only a snapshot has the data.
+    Restore,
+    /// `baoctl migrate-raft` comes first.
+    Migrate,
+    /// `baoctl rotate-keys` comes first.
+    RotateKeys,
+    /// This built-in runbook does what the present one cannot.
+    OtherRunbook(&'static str),
+}
+
+impl Remedy {
+    /// Ends the reason of a failure with the remedy's hint, if it has a general one.
+    pub fn add_hint(&self, why: String) -> String {
+        let hint = match self {
+            Self::RollBack => {
+                "Nothing is lost: `baoctl rollback` returns to the old storage with its current data. Then start a new run"
+            }
+            Self::KeepWrites => {
+                "To serve clients, start and unseal the members. To end this run with those writes, roll it back with \
+                 --keep-writes or --export FILE"
+            }
+            Self::RepairAgain => "Roll this run back, which loses no write, and repair again",
+            _ => return why,
+        };
+        format!("{why}. {hint}")
+    }
+
+    /// True if a recorded error has the hint of this remedy.
+    pub fn is_named_in(&self, error: &str) -> bool {
+        let hint = self.add_hint(String::new());
+        !hint.is_empty() && error.contains(&hint)
+    }
+
+    /// True if clients should not wait for another try.
+    pub const fn is_hopeless(&self) -> bool {
+        matches!(self, Self::RollBack | Self::ByHandOrRollBack)
+    }
+
+    /// True if the same keys would fail again.
+    pub const fn needs_other_keys(&self) -> bool {
+        matches!(self, Self::OtherKeys | Self::OtherShares | Self::OtherToken)
+    }
+}

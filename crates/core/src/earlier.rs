@@ -1,0 +1,235 @@
+//! Translates the earlier names of format 1, those of release 565e4f8, as they are read.
+//!
+//! Nothing is written with them, and no stored file is changed.
+
+use serde_json::{Map, Value, json};
+use yamlpath::{Component, Document};
+
+/// The most names that are translated in a runbook.
+const MAX_CHANGES: usize = 200;
+
+type Names = [(&'static str, &'static str)];
+
+const ACTIONS: &Names = &[
+    ("compare", "compare-entries"),
+    ("compare-tables", "compare-configuration"),
+    ("destroy-throwaway", "delete-temporary-keys"),
+    ("final-copy", "copy-sealed-data"),
+    ("flip", "switch-to-raft"),
+    ("forsake-data", "abandon-data"),
+    ("graft-snapshot", "prepare-snapshot"),
+    ("keep-keys", "store-keys"),
+    ("list-lost", "list-lost-data"),
+    ("park-key", "stash-unseal-key"),
+    ("place-followers", "prepare-followers"),
+    ("prove", "trial-restore"),
+    ("rehearse-flip", "preview-switch"),
+    ("remove-tree", "remove-source-data"),
+    ("resume-actors", "resume-automation"),
+    ("return-key", "return-unseal-key"),
+    ("suspend-actors", "suspend-automation"),
+    ("write-tombstone", "write-migration-lock"),
+];
+const PARAMETERS: &Names = &[
+    ("effect", "impact"),
+    ("graft", "include-raft-tls"),
+    ("say", "question"),
+];
+const FACTS: &Names = &[
+    ("before", "previous-release"),
+    ("command", "command-result"),
+    ("compared", "entry-comparison"),
+    ("final-copy", "sealed-copy"),
+    ("forsaken", "abandoned-data"),
+    ("frozen", "sealed-source"),
+    ("held", "suspended-reconcilers"),
+    ("keys", "keys-fingerprint"),
+    ("lost", "lost-data"),
+    ("placed", "follower-nodes"),
+    ("proof", "trial-result"),
+    ("reseeded", "new-cluster"),
+    ("restored", "restored-voters"),
+    ("same-tables", "matching-configuration"),
+    ("tables", "configuration"),
+    ("throwaway", "temporary-cluster"),
+    ("voters", "voter-processes"),
+];
+/// Fields of a record itself.
+const RECORD: &Names = &[
+    ("asked", "question"),
+    ("by", "approved_by"),
+    ("loss", "lost_writes"),
+];
+/// Fields, each within the value that a pointer into the record names.
+const FIELDS: [(&str, &Names); 7] = [
+    ("/facts", FACTS),
+    ("/facts/abandoned-data", &[("held", "items")]),
+    ("/facts/backup", &[("tree", "archive")]),
+    ("/facts/command-result", &[("place", "action_index")]),
+    ("/facts/entry-comparison", &[("by_leader", "by_voter")]),
+    (
+        "/facts/previous-release/content",
+        &[("claims", "pvcs"), ("node_id", "has_node_id")],
+    ),
+    ("/facts/suspended-reconcilers", &[("actors", "reminders")]),
+];
+/// Values of a record's fields `mark` and `status`.
+const VALUES: &Names = &[
+    ("left-to-you", "not-applicable"),
+    ("outage-averted", "outage-cancelled"),
+    ("outage-found-over", "outage-found-ended"),
+    ("restore-taken", "restore-received"),
+];
+
+/// Steps of the built-in runbooks. The first names are also those of the runbook that they follow.
+pub const STEPS: &Names = &[
+    ("snapshot", "backup"),
+    ("snapshot", "check"),
+    ("record-keys", "test-keys"),
+    ("apply", "switch"),
+    ("land", "finish"),
+];
+/// The action that stood for a manual step. It keeps its position: journals count it.
+pub const PART: &str = "part";
+/// The last words in the names of the Secrets with the stashed and the temporary keys.
+pub const STASH: &str = "parked";
+pub const TEMPORARY: &str = "throwaway";
+
+fn find(names: &Names, earlier: &str) -> Option<&'static str> {
+    names.iter().find(|it| it.0 == earlier).map(|it| it.1)
+}
+
+fn rename(fields: &mut Map<String, Value>, names: &Names) {
+    for (earlier, name) in names {
+        if let Some(value) = fields.remove(*earlier) {
+            fields.insert((*name).to_owned(), value);
+        }
+    }
+}
+
+/// Translates a record of a journal. `has_data` is true once the new cluster may have its data.
+pub(crate) fn translate_record(record: &mut Value, has_data: bool) {
+    let Some(fields) = record.as_object_mut() else {
+        return;
+    };
+    for (field, names) in [("kind", ACTIONS), ("mark", VALUES), ("status", VALUES)] {
+        if let Some(name) = fields.get(field).and_then(|it| find(names, it.as_str()?)) {
+            fields.insert(field.to_owned(), name.into());
+        }
+    }
+    rename(fields, RECORD);
+    let has_earlier_facts = !fields.contains_key("serves_clients");
+    let kind = fields.get("kind").and_then(Value::as_str);
+    let serves = kind == Some("store-keys") || kind == Some("unseal") && has_data;
+    let missing = match fields.get("record").and_then(Value::as_str) {
+        Some("started") => vec![("server", json!(""))],
+        Some("resumed") => vec![("cleanup", json!(false))],
+        Some("confirmed") => vec![("approved_by", json!(""))],
+        Some("rolling-back") => vec![("why", json!(""))],
+        Some("intent" | "result") => vec![("facts", json!({})), ("serves_clients", json!(serves))],
+        _ => Vec::new(),
+    };
+    for (field, value) in missing {
+        fields.entry(field).or_insert(value);
+    }
+    for (pointer, names) in FIELDS.into_iter().filter(|_| has_earlier_facts) {
+        if let Some(Value::Object(fields)) = record.pointer_mut(pointer) {
+            rename(fields, names);
+        }
+    }
+    if record["facts"]["snapshot"]["audited"] == false
+        && let Some(Value::Object(source)) = record.pointer_mut("/facts/source")
+    {
+        source.insert("without_audit".to_owned(), true.into());
+    }
+}
+
+/// Translates `local.json`, which describes the servers of a rehearsal.
+pub fn translate_topology(topology: &mut Value) {
+    let history = topology.get_mut("history").and_then(Value::as_array_mut);
+    for applied in history
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_object_mut)
+    {
+        rename(applied, &[("flip", "switch")]);
+        if let Some(Value::Object(switch)) = applied.get_mut("switch") {
+            rename(switch, &[("apart", "isolated")]);
+        }
+    }
+}
+
+/// Drops the byte order mark that releases up to 62831938 recorded with a runbook.
+pub fn translate_runbook_start(text: &str) -> &str {
+    text.trim_start_matches('\u{feff}')
+}
+
+/// Returns a runbook with today's names, each on its line; `None` if it has no earlier one.
+pub fn translate_runbook(text: &str) -> Option<String> {
+    let runbook: Value = serde_saphyr::from_str(text).ok()?;
+    let document = Document::new(text).ok()?;
+    let mut changes = Vec::new();
+    for (step, it) in runbook["steps"].as_array()?.iter().enumerate() {
+        for (index, action) in it["actions"].as_array().into_iter().flatten().enumerate() {
+            let mut change = |path: &[&str], is_key: bool, name: Option<&'static str>| {
+                // Each query reads the whole list of actions.
+                if name.is_none() || changes.len() >= MAX_CHANGES {
+                    return;
+                }
+                let mut route = vec!["steps".into(), step.into(), "actions".into(), index.into()];
+                route.extend(path.iter().copied().map(Component::from));
+                let route = route.into();
+                let found = if is_key {
+                    document.query_key_only(&route).ok()
+                } else {
+                    document.query_exact(&route).ok().flatten()
+                };
+                changes.extend(found.map(|it| it.location.byte_span).zip(name));
+            };
+            change(&[], false, action.as_str().and_then(|it| find(ACTIONS, it)));
+            for (kind, parameters) in action.as_object().into_iter().flatten() {
+                change(&[kind], true, find(ACTIONS, kind));
+                for name in parameters.as_object().into_iter().flat_map(Map::keys) {
+                    change(&[kind, name], true, find(PARAMETERS, name));
+                }
+                let key = (parameters["key"] == TEMPORARY).then_some("temporary");
+                change(&[kind, "key"], false, key);
+            }
+        }
+    }
+    if changes.is_empty() {
+        return None;
+    }
+    // An alias has the place of its anchor.
+    changes.sort_unstable();
+    changes.dedup();
+    let mut text = text.to_owned();
+    for ((start, end), name) in changes.into_iter().rev() {
+        text.get(start..end)?;
+        text.replace_range(start..end, name);
+    }
+    Some(text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn earlier_topology_keeps_its_isolated_switch() {
+        let mut topology = json!({"history": [{"flip": null}, {"flip": {"apart": true}}]});
+        translate_topology(&mut topology);
+        let history = json!([{"switch": null}, {"switch": {"isolated": true}}]);
+        assert_eq!(topology["history"], history);
+    }
+
+    #[test]
+    fn earlier_comparison_keeps_its_counts() {
+        let mut record = json!({"record": "result", "facts": {"compared": {"by_leader": 1}}});
+        translate_record(&mut record, true);
+        assert_eq!(
+            record["facts"],
+            json!({"entry-comparison": {"by_voter": 1}})
+        );
+    }
+}

@@ -1,0 +1,11 @@
+//! What every other crate builds on: plain data, private files, other programs, events and the journal.
+//!
+//! It may use no other crate of this workspace. `earlier` is the one module that knows the old forms
+//! of what users have stored.
+
+pub mod earlier;
+pub mod event;
+pub mod files;
+pub mod journal;
+pub mod model;
+pub mod program;

@@ -1,0 +1,24 @@
+//! Plain data and helpers that several layers share. This layer imports nothing of this crate.
+
+mod blocking;
+mod cluster_address;
+mod counted;
+mod invocation;
+mod meter;
+mod run;
+mod shell;
+mod target;
+
+pub use blocking::spawn_blocking;
+pub use cluster_address::{ClusterAddress, strip_scheme};
+pub use counted::counted;
+pub use invocation::{
+    CALLER, Invocation, KeysUse, Reach, RemoteCaller, Syntax, UNTIL_ACTION, list_commands,
+};
+pub use meter::{Meter, SharedMeter, SilentMeter, Unit};
+pub use run::{
+    ActionStatus, CheckStatus, Failure, Finding, Impact, Mode, ParityCounts, RESOLVE_HAZARD,
+    StepStatus,
+};
+pub use shell::{kubectl, quote};
+pub use target::{StorageKind, Target, is_same_series, parse_version, read_version, without_build};

@@ -1,0 +1,311 @@
+//! The questions to the operator, before a step and within an action.
+
+use super::consent::{list_all_warnings, list_fitting_warnings};
+use super::error::{ANSWER_LIMIT, HOPELESS_LIMIT};
+use super::execution_plan::{Step, StepAction};
+use super::max_outage::{check_estimate, estimate_next_outage, estimate_time_to_serve};
+use super::run::Engine;
+use super::{Error, Result, fact};
+use baoctl_checks::context::{CTRL_C, Checks, Context, Fact, Source};
+use baoctl_checks::contract::Property;
+use baoctl_core::event::{Answer, ApprovedBy, Confirmation, Question};
+use baoctl_core::journal::{self, Record, State};
+use baoctl_core::model::Impact;
+
+/// Input that says what a run does to the rollbacks of earlier ones.
+pub const EARLIER_ROLLBACKS: &str = "earlier-rollbacks";
+
+/// Describes who agreed, and how.
+pub(super) fn describe_approval(by: ApprovedBy) -> String {
+    format!("{} {by}", journal::user_and_host())
+}
+
+impl Engine<'_> {
+    /// Asks before a step, by the strongest impact of its remaining actions.
+    ///
+    /// The consent to the outage covers all planned steps after it: no question is open while clients
+    /// are down. Programs of the runbook that run later have their own questions.
+    pub(super) async fn confirm_step(&self, step: &Step, index: usize) -> Result<()> {
+        if self.journal.is_none() {
+            return Ok(());
+        }
+        let state = self.state();
+        let consent = self.plan.operation().profile().consent;
+        let is_idle =
+            |it: &StepAction| Some(it.kind) == consent && !it.inner.applies(&self.context(it));
+        // A repair that finds nothing broken has nothing to ask.
+        let has_consent =
+            self.plan.has_point_of_consent_passed(&state) || step.actions.iter().any(is_idle);
+        let remaining = step.actions.iter().filter(|it| !it.is_done(&state));
+        let impact = |action: &StepAction| {
+            let is_covered = has_consent && (state.is_in_outage() || !action.inner.is_foreign());
+            if is_covered {
+                Impact::Read
+            } else {
+                action.impact
+            }
+        };
+        let impact = remaining.map(impact).max().unwrap_or(Impact::Read);
+        check_estimate(self.plan, &state, impact, state.max_outage())?;
+        let is_down = self.plan.starts_without_clients(&state);
+        // Without an outage of the operation itself, only a program of the runbook interrupts clients.
+        let needs_consent = !has_consent && consent.is_some();
+        let is_point = step.actions.iter().any(|it| Some(it.kind) == consent);
+        let asks_consent = needs_consent && (is_point || impact > Impact::Change);
+        let confirmation = match impact {
+            Impact::Read => return Ok(()),
+            Impact::Change => Confirmation::YesNo,
+            // There is no outage to agree to.
+            Impact::Outage | Impact::Once if is_down && needs_consent => Confirmation::YesNo,
+            Impact::Outage | Impact::Once => Confirmation::TypeName(self.confirmation_name.clone()),
+        };
+        let steps = &self.plan.steps;
+        let (number, of) = (index + 1, steps.len());
+        let text = format!("step {number} of {of}, {}: {}", step.id, step.title);
+        let time_to_serve = estimate_time_to_serve(self.plan, &state);
+        let own = step
+            .actions
+            .iter()
+            .flat_map(|it| it.inner.describe_consequences(&self.context(it)));
+        let mut consequences: Vec<String> = own.collect();
+        let (has_outage, is_attended) = (consequences.is_empty(), self.operator.can_wait());
+        consequences
+            .extend(has_outage.then(|| self.describe_service(&state, impact, needs_consent)));
+        if asks_consent && !state.is_in_outage() {
+            if has_outage {
+                let seconds = time_to_serve.map(|it| it.seconds);
+                let ctx = self.context(&step.actions[0]);
+                consequences.extend(self.safeguards.warn_of_outage(&ctx, seconds).await);
+            }
+            // The plan at a terminal has said that.
+            let faster = self
+                .safeguards
+                .find_faster_runbook(&self.plan.name)
+                .filter(|_| !is_down && !is_attended);
+            consequences.extend(
+                faster.map(|it| format!("a run with `--runbook {it}` has a shorter outage")),
+            );
+        }
+        let downgrade = fact::<Source>(&state).and_then(|it| it.downgrade);
+        if let Some(version) = downgrade.filter(|_| asks_consent) {
+            consequences.push(format!(
+                "the release is downgraded to OpenBao {version}, which this data needs"
+            ));
+        }
+        let until = self.range.until.as_deref();
+        let until = until
+            .and_then(|id| self.plan.find_step(id).ok())
+            .unwrap_or(steps.len() - 1);
+        let later = steps[..=until].iter().skip(index + 1);
+        // The summary at a terminal lists them.
+        let manual = later.clone().filter(|_| !is_attended);
+        let manual = manual.flat_map(|step| self.list_manual_steps(step));
+        let later: Vec<&str> = later.map(|step| step.id.as_str()).collect();
+        let mut rollback = &step.rollback;
+        if asks_consent && !later.is_empty() {
+            let later = later.join(", ");
+            consequences.push(format!("baoctl then continues without questions: {later}"));
+            let limit = self.describe_rollback_limit(&state);
+            consequences.extend(limit.filter(|_| !is_down && has_outage));
+            consequences.extend(manual.map(|it| format!("manual step afterwards: {it}")));
+            // The consent covers this step, too.
+            rollback = &steps[until].rollback;
+        }
+        consequences.push(format!("rollback: {rollback}"));
+        if asks_consent {
+            self.add_warnings(&state, &mut consequences);
+        }
+        self.ask(Question {
+            step: step.id.clone(),
+            impact: impact.min(self.label_step(step)),
+            text,
+            consequences,
+            confirmation,
+        })
+        .await
+    }
+
+    /// Adds what the run does to earlier ones and, before the outage, the warnings of the checks.
+    fn add_warnings(&self, state: &State, consequences: &mut Vec<String>) {
+        let header = state.header();
+        consequences.extend(header.and_then(|it| it.inputs.get(EARLIER_ROLLBACKS).cloned()));
+        if state.is_in_outage() {
+            return;
+        }
+        let checks = fact::<Checks>(state).map(|it| it.0).unwrap_or_default();
+        let were_shown = !state.was_done_earlier(Checks::FROM);
+        consequences.extend(if self.operator.can_wait() {
+            list_fitting_warnings(&checks, consequences, were_shown)
+        } else {
+            list_all_warnings(&checks)
+        });
+    }
+
+    /// Says what a step of this impact means for clients.
+    fn describe_service(&self, state: &State, impact: Impact, needs_consent: bool) -> String {
+        let is_down = self.plan.starts_without_clients(state);
+        let time_to_serve = estimate_time_to_serve(self.plan, state);
+        match impact {
+            _ if is_down && !state.may_have_client_writes() => match time_to_serve {
+                Some(expected) if impact > Impact::Change => format!(
+                    "the server is down already; clients are served again after about {:.0}s",
+                    expected.seconds
+                ),
+                _ => "the server is down already: clients are not served yet".to_owned(),
+            },
+            Impact::Read | Impact::Change => "clients are served as before".to_owned(),
+            _ if !needs_consent => "this program may interrupt clients".to_owned(),
+            _ => match estimate_next_outage(self.plan, state) {
+                None => "clients are not served until the new cluster is ready".to_owned(),
+                Some(expected) => format!(
+                    "clients are not served for about {:.0}s, as measured in the trial restore",
+                    expected.seconds
+                ),
+            },
+        }
+    }
+
+    /// Says when the run rolls back by itself.
+    fn describe_rollback_limit(&self, state: &State) -> Option<String> {
+        let when = match state.max_outage() {
+            Some(limit) => format!(
+                "if it fails, or if clients are down for more than {}s",
+                limit.as_secs_f64()
+            ),
+            None if self.operator.can_wait() => format!(
+                "if it needs you and gets no answer for {} min ({} s if a server cannot start or join)",
+                ANSWER_LIMIT.as_secs() / 60,
+                HOPELESS_LIMIT.as_secs()
+            ),
+            None if self.operator.wants_rollback_on_failure() => "if it fails".to_owned(),
+            None => return None,
+        };
+        Some(format!(
+            "it rolls back by itself {when}, unless clients may have written to the new cluster"
+        ))
+    }
+
+    pub(super) async fn ask(&self, question: Question) -> Result<()> {
+        let by = self.ask_operator(&question, Some(&question.step)).await?;
+        self.record_approval(question, by)
+    }
+
+    /// Records the approval of a question.
+    pub(super) fn record_approval(&self, question: Question, by: ApprovedBy) -> Result<()> {
+        self.record(Record::Confirmed {
+            step: question.step,
+            question: question.text,
+            approved_by: describe_approval(by),
+        })
+    }
+
+    /// Asks the operator. Records nothing. An error names the step; `None` is the rollback.
+    pub async fn ask_operator(
+        &self,
+        question: &Question,
+        step: Option<&str>,
+    ) -> Result<ApprovedBy> {
+        let answer = tokio::select! {
+            answer = self.operator.ask(question) => answer,
+            signal = self.interrupt.wait(1) => return Err(Error::interrupted(signal, false)),
+            () = self.wait_for_answer_limit() => {
+                return Err(Error::NoAnswer { step: step.map(str::to_owned) });
+            }
+        };
+        let step = step.map(str::to_owned);
+        match answer {
+            Answer::Approved(by) => Ok(by),
+            Answer::Interrupted => Err(Error::interrupted(CTRL_C, false)),
+            Answer::Declined => Err(Error::Declined { step }),
+            Answer::Unanswered => Err(Error::Unanswered {
+                step,
+                confirmation: question.confirmation.clone(),
+            }),
+        }
+    }
+
+    /// Waits as long as an answer may take. Without an outage, or after writes of clients, that is for ever.
+    async fn wait_for_answer_limit(&self) {
+        if !self.can_roll_back_unasked() {
+            return std::future::pending().await;
+        }
+        tokio::time::sleep(ANSWER_LIMIT).await;
+    }
+
+    /// Asks before a step if the operator requested a pause.
+    pub(super) async fn pause_if_requested(&self, step: &Step) -> Result<()> {
+        if !self.interrupt.take_pause() {
+            return Ok(());
+        }
+        self.ask(Question {
+            step: step.id.clone(),
+            impact: self.label_step(step),
+            text: format!("paused before step {}: continue?", step.id),
+            consequences: vec![self.describe_wait().to_owned()],
+            confirmation: Confirmation::InPerson,
+        })
+        .await
+    }
+
+    /// Asks whether to try again after a failure that leaves clients without a server.
+    pub(super) async fn confirm_retry(&self, why: &Error) -> Result<()> {
+        let wait = if why.remedy().is_hopeless() {
+            format!(
+                "clients are not served until you answer. After {} s without an answer, the run \
+                 rolls back",
+                HOPELESS_LIMIT.as_secs()
+            )
+        } else {
+            self.describe_wait().to_owned()
+        };
+        self.ask(Question {
+            step: why.step().unwrap_or_default().to_owned(),
+            impact: Impact::Outage,
+            text: format!("{why}. Try again?"),
+            consequences: vec![
+                wait,
+                "with n the run stops, and you can resume it or roll it back".to_owned(),
+            ],
+            confirmation: Confirmation::InPerson,
+        })
+        .await
+    }
+
+    /// Says what waits for the answer to a question within the run.
+    fn describe_wait(&self) -> &'static str {
+        match (self.state().is_in_outage(), self.can_roll_back_unasked()) {
+            (false, _) => "the run waits for your answer",
+            (true, false) => "clients are not served until you answer",
+            (true, true) => {
+                "clients are not served until you answer. After 5 min without an answer, the run \
+                 rolls back"
+            }
+        }
+    }
+
+    /// Asks the question of the action itself, unless it was already approved.
+    pub(super) async fn confirm_action(&self, action: &StepAction, ctx: &Context) -> Result<()> {
+        if action.details.has(Property::LeadsToOutage) {
+            // `prepare-followers` may have added to the estimate since the step started.
+            let state = self.state();
+            check_estimate(self.plan, &state, Impact::Outage, state.max_outage())?;
+        }
+        let Some((text, confirmation)) = action.inner.asks(ctx) else {
+            return Ok(());
+        };
+        let state = self.state();
+        if state.is_confirmed(&action.step, text) {
+            return Ok(());
+        }
+        let question = action.question(text, self.describe_wait(), confirmation);
+        self.ask(question).await
+    }
+
+    /// Asks before an action clears the leftovers of an earlier try.
+    pub(super) async fn confirm_redo(&self, action: &StepAction, why: String) -> Result<()> {
+        let (step, kind) = (&action.step, action.kind);
+        let text = format!("step {step}: repeat `{kind}` after an earlier try?");
+        let confirmation = Confirmation::TypeName(self.confirmation_name.clone());
+        self.ask(action.question(&text, &why, confirmation)).await
+    }
+}

@@ -1,0 +1,130 @@
+//! Undoes actions, the last one first, and serves clients even if some of that fails.
+
+use tokio::time::Instant;
+
+use super::execution_plan::StepAction;
+use super::replicate::IntentKind;
+use super::{Engine, Error, Result, RunOutcome};
+use baoctl_checks::contract::{Property, Service, UndoRole};
+use baoctl_core::event::Level;
+use baoctl_core::journal::Record;
+use baoctl_core::model::ActionStatus;
+
+/// An action, with the calls that undo it.
+pub type Undo<'a> = (&'a StepAction, Vec<String>);
+
+impl Engine<'_> {
+    /// Shows the calls of a dry run.
+    pub async fn show_undos(&self, actions: Vec<Undo<'_>>) -> Result<RunOutcome> {
+        for (action, calls) in actions {
+            self.show_calls(action, calls);
+        }
+        self.close_rollback(true).await?;
+        Ok(RunOutcome::Planned)
+    }
+
+    /// Returns the actions to undo, the last one first, with the calls that undo them.
+    pub fn actions_to_undo(&self) -> Vec<Undo<'_>> {
+        let state = self.state();
+        let (mut left, mut is_past_undone) = (Vec::new(), false);
+        for action in self.plan.actions() {
+            let Some(known) = state.action(&action.step, action.index) else {
+                continue;
+            };
+            // An interrupted rollback has dealt with every ordered action after one that is undone.
+            // What is in place by now may be what it has returned.
+            let is_ordered = action.details.undo.is_ordered();
+            is_past_undone |= is_ordered && known.undone;
+            if known.intents == 0 || known.undone || is_ordered && is_past_undone {
+                continue;
+            }
+            let calls = action.inner.describe_undo(&self.context(action)).ok();
+            left.extend(calls.filter(|it| !it.is_empty()).map(|it| (action, it)));
+        }
+        left.reverse();
+        left
+    }
+
+    /// Undoes the actions, and returns the first failure at the end.
+    ///
+    /// After an ordered undo has failed, the others run only until the source serves. They are not
+    /// recorded as undone, so that the next rollback repeats them in order.
+    pub async fn undo_actions(&self, actions: &[Undo<'_>]) -> Result<()> {
+        let actions: Vec<&StepAction> = actions.iter().map(|it| it.0).collect();
+        let (mut first_failure, mut is_in_order) = (None, true);
+        for (at, action) in actions.iter().enumerate() {
+            self.stop_if_interrupted()?;
+            if !is_in_order && !self.can_serve_source(&actions[at..]).await {
+                break;
+            }
+            let role = action.details.undo;
+            match self.undo_action(action).await {
+                Ok(_) if role.is_ordered() && !is_in_order && role != UndoRole::Essential => {}
+                Ok(summary) => {
+                    let action = action.id();
+                    self.record(Record::Undone { action, summary })?;
+                }
+                Err(error @ Error::Action { .. }) if role != UndoRole::Essential => {
+                    self.note(Level::Warn, format!("cannot undo {error}"));
+                    first_failure.get_or_insert(error);
+                    is_in_order &= !role.is_ordered();
+                    let ctx = self.context(action);
+                    if role != UndoRole::Leftover
+                        && self.safeguards.is_serving(&ctx).await.unwrap_or(true)
+                    {
+                        // Clients keep the server that they have.
+                        break;
+                    }
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        first_failure.map_or(Ok(()), Err)
+    }
+
+    /// True if the first of these undos safely leads towards a source that serves.
+    async fn can_serve_source(&self, remaining: &[&StepAction]) -> bool {
+        let opens = |it: &&StepAction| it.details.undo == UndoRole::OpensSource;
+        let ctx = self.context(remaining[0]);
+        let before = self.plan.operation().service_before(&ctx.state);
+        if !matches!(before, Service::Source | Service::OtherRelease)
+            || !remaining.iter().any(opens)
+        {
+            return false;
+        }
+        // Two servers must never take writes for the same data.
+        !opens(&remaining[0]) || self.safeguards.is_stopped(&ctx).await.unwrap_or(false)
+    }
+
+    /// Undoes one action, and returns the result for people.
+    pub(super) async fn undo_action(&self, action: &StepAction) -> Result<String> {
+        let started = Instant::now();
+        let ctx = self.context(action);
+        let lead = if action.details.has(Property::ServesRollback) {
+            ""
+        } else {
+            "undo: "
+        };
+        self.show_start(action, format!("{lead}{}", action.inner.title(&ctx)));
+        let calls = action.inner.describe_undo(&ctx);
+        let calls = calls.map_err(|source| action.failed(source))?;
+        self.show_calls(action, calls.clone());
+        // An undo may be repeated: a source that the migration lock keeps from starting has a
+        // container only now and then.
+        let undo = async || {
+            let armed = self.arm(action, calls.clone(), IntentKind::Undo).await?;
+            let undone = action.inner.undo(&ctx, armed).await;
+            undone.map_err(|source| action.failed(source))
+        };
+        let summary = self.retry(action, 2, undo).await?;
+        self.show_result(action, ActionStatus::Done, started, &summary);
+        Ok(summary)
+    }
+
+    /// Undoes an action outside the runbook, and records that.
+    pub(super) async fn undo_and_record(&self, action: &StepAction) -> Result<()> {
+        let summary = self.undo_action(action).await?;
+        let action = action.id();
+        self.record(Record::Undone { action, summary })
+    }
+}

@@ -1,0 +1,116 @@
+//! Checks of the workloads that reach the server.
+
+use super::{fail, failed_check, pass, warn};
+use crate::KubernetesPlatform;
+use crate::clients::unsealers::UNSEALS;
+use baoctl_core::model::Finding;
+use baoctl_platform::{Client, FoundClients, name_some};
+
+/// Returns two findings: on clients that would reach sealed members, and on unsealers.
+pub(crate) async fn check_clients(platform: &KubernetesPlatform) -> (Finding, Finding) {
+    match platform.search_clients().await {
+        Ok((found, unsealers)) => (
+            check_addresses(&found, &platform.layout.set),
+            check_unsealers(&unsealers, found.forbidden.contains(&"Pod")),
+        ),
+        Err(error) => (failed_check(&error), failed_check(&error)),
+    }
+}
+
+fn check_unsealers(unsealers: &[Client], is_forbidden: bool) -> Finding {
+    let names: Vec<String> = unsealers.iter().map(Client::to_string).collect();
+    if !names.is_empty() {
+        let names = name_some(&names);
+        return fail(
+            format!("{names} would unseal the source during the outage"),
+            format!(
+                "stop it until the run has ended, for example with `kubectl scale --replicas=0`. \
+                 Afterwards it has to unseal each member. If it does not unseal this server, \
+                 annotate its pod with {UNSEALS}=false"
+            ),
+        );
+    }
+    if is_forbidden {
+        return warn(
+            "no permission to list the pods of all namespaces",
+            "stop every program that unseals the server until the run has ended",
+        );
+    }
+    pass("found no workload that unseals the server")
+}
+
+/// The probe keeps the pod of a sealed member ready, so only `-active` leaves it out.
+fn check_addresses(found: &FoundClients, set: &str) -> Finding {
+    let (all, ui) = (found.clients.len(), format!("{set}-ui"));
+    let reach_all = found.clients.iter();
+    let reach_all = reach_all.filter(|it| it.service == set || it.service == ui);
+    let names: Vec<String> = reach_all.map(Client::to_string).collect();
+    if !names.is_empty() {
+        return warn(
+            format!(
+                "{} of {all} clients use the Service {set} or {ui}, which after the migration reaches \
+                 sealed members too: {}",
+                names.len(),
+                name_some(&names)
+            ),
+            format!(
+                "after the migration, let them use {set}-active: `baoctl land --repo DIR` changes the \
+                 addresses in Git"
+            ),
+        );
+    }
+    if !found.forbidden.is_empty() {
+        return warn(
+            format!("no permission to list: {}", found.forbidden.join(", ")),
+            "grant it (see `baoctl docs rbac`), or check the clients of the server by hand",
+        );
+    }
+    let mut message =
+        format!("{all} clients found, none with an address that reaches sealed members");
+    if !found.absent.is_empty() {
+        message = format!("{message}; not installed: {}", found.absent.join(", "));
+    }
+    pass(message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use baoctl_core::model::CheckStatus;
+
+    #[test]
+    fn clients_of_services_with_sealed_members_are_named() {
+        let client = |name: &str, service: &str| Client {
+            kind: "Deployment".to_owned(),
+            namespace: "shop".to_owned(),
+            name: name.to_owned(),
+            service: service.to_owned(),
+            ..Client::default()
+        };
+        let check = |clients: &[Client], forbidden: &[&'static str]| {
+            let found = FoundClients {
+                clients: clients.to_vec(),
+                forbidden: forbidden.to_vec(),
+                ..FoundClients::default()
+            };
+            check_addresses(&found, "bao")
+        };
+        let well = client("a", "bao-active");
+        let found = check(std::slice::from_ref(&well), &[]);
+        assert_eq!(found.status, CheckStatus::Pass);
+        let found = check(&[], &["Pod"]);
+        assert_eq!(found.message, "no permission to list: Pod");
+        let found = check(&[well, client("b", "bao"), client("c", "bao-ui")], &[]);
+        assert_eq!(found.status, CheckStatus::Warn);
+        assert!(
+            found.message.starts_with("2 of 3 clients"),
+            "{}",
+            found.message
+        );
+        assert!(
+            found
+                .message
+                .ends_with("Deployment shop/b, Deployment shop/c")
+        );
+    }
+}

@@ -1,0 +1,148 @@
+//! Archives of a data directory: a tar stream from a pod into a private file.
+
+use std::io::Write;
+use std::path::Path;
+use std::sync::Arc;
+
+use tokio::io::{AsyncWriteExt, BufWriter};
+
+use super::TRIES;
+use super::access::DataDirectory;
+use super::tar_stream::TarMonitor;
+use crate::api::exec::{ScriptExit, Shell};
+use baoctl_core::files::{PrivateFile, file_error};
+use baoctl_core::model::{Meter, Unit};
+use baoctl_platform::{Result, bail};
+use baoctl_storage::{DigestList, data_dir};
+
+pub(super) const ARCHIVE: &str = concat!(
+    include_str!("scripts/list_top.sh"),
+    include_str!("scripts/skip_other_files.sh"),
+    include_str!("scripts/archive.sh")
+);
+pub(super) const ARCHIVE_FILES: &str = include_str!("scripts/archive_files.sh");
+/// Bytes of changed files up to which an archive is updated and not written again.
+const UPDATE_LIMIT: u64 = 32 << 20;
+
+/// Archives a data directory as a tar file, which appears whole or not at all.
+pub(super) async fn write(data: &DataDirectory, to: &Path, meter: &dyn Meter) -> Result<()> {
+    let mut tries = 1;
+    loop {
+        let file = PrivateFile::create(to)?;
+        let changed = stream(data, &file, to, meter).await?;
+        let Some(what) = changed.filter(|_| tries < TRIES) else {
+            // The archive itself is whole; the manifest shows what is missing or new in it.
+            return Ok(file.publish()?);
+        };
+        meter.waiting(&format!("{what}; archiving the data directory again"));
+        tries += 1;
+    }
+}
+
+/// Archives a data directory from the earlier archive `base` and the files that differ.
+///
+/// If those are many, everything is archived again.
+pub(super) async fn update(
+    data: &DataDirectory,
+    base: &Path,
+    manifest: &Arc<DigestList>,
+    to: &Path,
+    meter: &dyn Meter,
+) -> Result<()> {
+    let changes = read_changes(data, base, manifest, &to.with_added_extension("news")).await;
+    if let Ok(Some(changes)) = changes {
+        let (base, wanted, to) = (base.to_owned(), manifest.clone(), to.to_owned());
+        let merge = move || data_dir::merge_archives(&base, changes.path(), &wanted, &to);
+        if let Ok(Ok(())) = baoctl_core::model::spawn_blocking(merge).await {
+            return Ok(());
+        }
+    }
+    // Whatever the reason, everything can still be archived.
+    write(data, to, meter).await
+}
+
+/// Reads the files that differ from `base` into a temporary tar file.
+///
+/// Returns `None` if they are too many.
+async fn read_changes(
+    data: &DataDirectory,
+    base: &Path,
+    manifest: &Arc<DigestList>,
+    to: &Path,
+) -> Result<Option<PrivateFile>> {
+    let (from, wanted) = (base.to_owned(), manifest.clone());
+    let found =
+        baoctl_core::model::spawn_blocking(move || data_dir::find_stale_files(&from, &wanted))
+            .await;
+    let Ok(Ok((paths, bytes))) = found else {
+        return Ok(None);
+    };
+    if bytes > UPDATE_LIMIT || paths.len() > manifest.len() / 2 {
+        return Ok(None);
+    }
+    let names: String = paths.iter().flat_map(|path| ["./", path, "\0"]).collect();
+    let length = names.len().to_string();
+    let tar = data
+        .shell
+        .run_with_input(ARCHIVE_FILES, &[&data.path, &length], names.as_bytes())
+        .await?;
+    let mut file = PrivateFile::create(to)?;
+    file.write_all(&tar)
+        .and_then(|()| file.flush())
+        .map_err(file_error("write", to))?;
+    Ok(Some(file))
+}
+
+/// Writes the archive to a file.
+///
+/// Returns what changed or vanished while `tar` read it; `None` if nothing did.
+async fn stream(
+    data: &DataDirectory,
+    file: &PrivateFile,
+    to: &Path,
+    meter: &dyn Meter,
+) -> Result<Option<String>> {
+    let mut file = BufWriter::with_capacity(1 << 20, file.async_writer()?);
+    let mut monitor = TarMonitor::default();
+    let mut on_bytes = |piece: &[u8]| {
+        meter.advance(Unit::Bytes, piece.len() as u64);
+        meter.advance(Unit::Entries, monitor.feed(piece));
+    };
+    let exit = data
+        .shell
+        .stream(ARCHIVE, &[&data.path], b"", &mut file, &mut on_bytes)
+        .await?;
+    let changed = check_archive(&data.shell, &exit, &monitor)?;
+    file.flush().await.map_err(file_error("write", to))?;
+    let synced = file.get_ref().sync_all().await;
+    synced.map_err(file_error("sync", to))?;
+    Ok(changed)
+}
+
+fn check_archive(shell: &Shell, exit: &ScriptExit, monitor: &TarMonitor) -> Result<Option<String>> {
+    if exit.code != 0 && !reports_only_changes(&exit.stderr) {
+        shell.check_exit(exit)?;
+    }
+    if let Err(why) = monitor.check_end() {
+        bail!(
+            "the archive of the data directory from pod {} is incomplete: {why}; {}",
+            shell.pod(),
+            exit.last_lines()
+        );
+    }
+    Ok((exit.code != 0).then(|| exit.last_lines()))
+}
+
+/// True if `tar` only reports that a server writes to the files.
+///
+/// A file that shrank is a real error: its copy is filled up with zeros.
+pub(super) fn reports_only_changes(stderr: &str) -> bool {
+    const CHANGES: [&str; 4] = [
+        "changed as we read it",
+        "removed before we read it",
+        "No such file or directory",
+        "previous errors",
+    ];
+    let mut lines = stderr.lines().filter(|line| !line.trim().is_empty());
+    !stderr.trim().is_empty() && lines.all(|line| CHANGES.iter().any(|it| line.contains(it)))
+}

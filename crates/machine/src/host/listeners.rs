@@ -1,0 +1,70 @@
+//! The server's listeners, as programs on this machine reach them.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+
+use super::HostPlatform;
+use super::configuration::Configuration;
+use super::installation::Runner;
+use baoctl_bao::{CLIENT_CERTIFICATE_HINT, HttpNode, Node, Transport, has_client_certificate};
+use baoctl_platform::config::ServerConfig;
+use baoctl_platform::{AddressRole, ClientAddress, Endpoint, Network, Result, bail, refused};
+
+impl HostPlatform {
+    /// Returns the URL of the listener of a configuration.
+    pub(super) fn locate_listener(&self, config: &ServerConfig) -> Result<String> {
+        let (host, port) = match &self.installation.runner {
+            Runner::Unit(_) => (config.host.clone(), config.port.to_string()),
+            Runner::Container(container) => container.address(config.port)?,
+        };
+        let scheme = if config.tls { "https" } else { "http" };
+        Ok(format!("{scheme}://{host}:{port}"))
+    }
+
+    /// Returns a client for the listener of a configuration.
+    pub(super) fn connect_listener(
+        &self,
+        member: &str,
+        config: &Configuration,
+    ) -> Result<HttpNode> {
+        if config.parsed.needs_client_certificate && !has_client_certificate() {
+            bail!(
+                "the listener of {member} has `tls_require_and_verify_client_cert`: {CLIENT_CERTIFICATE_HINT}"
+            );
+        }
+        let transport = Transport {
+            certificate: config.read_certificate(&self.installation)?,
+            ..Transport::default()
+        };
+        let address = self.locate_listener(&config.parsed)?;
+        Ok(HttpNode::over(member, &address, &transport)?)
+    }
+}
+
+#[async_trait]
+impl Network for HostPlatform {
+    async fn list_addresses(&self) -> Result<Vec<ClientAddress>> {
+        let (mut config, member) = (self.configuration()?, &self.installation.name);
+        let (body, mut addresses) = (config.merge_all()?, Vec::new());
+        for listener in body.blocks(&["listener"]) {
+            let address = listener.object.text("address").unwrap_or("127.0.0.1:8200");
+            let node = if listener.kind() != "tcp" || address.contains("{{") {
+                Err(refused!(
+                    "baoctl asks only TCP listeners with a fixed address"
+                ))
+            } else {
+                config.parsed = ServerConfig::with_listener(&body, Some(listener.object))?;
+                let node = self.connect_listener(member, &config);
+                node.map(|it| Arc::new(it) as Arc<dyn Node>)
+            };
+            let server = Endpoint::new(format!("{member} at {address}"), node);
+            addresses.push(ClientAddress::of_listener(
+                address,
+                AddressRole::Cluster,
+                server,
+            ));
+        }
+        Ok(addresses)
+    }
+}

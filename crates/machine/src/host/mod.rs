@@ -1,0 +1,30 @@
+//! The host platform: the one server that this machine runs as a systemd unit or a container.
+
+mod automation;
+mod companions;
+mod configuration;
+mod container;
+mod edit;
+mod installation;
+mod listeners;
+mod names;
+mod new_image;
+mod next_start;
+mod platform;
+mod process;
+mod program;
+mod release;
+mod repairs;
+mod settings;
+mod standbys;
+mod start;
+mod stopped;
+mod supervisor;
+mod text_files;
+mod timer;
+mod trial;
+mod unit;
+mod writable;
+
+pub use platform::{HostPlatform, WORK};
+pub use release::find_changed_file;
