@@ -20,7 +20,8 @@ SCRIPT_LINTERS := .cache/tools/script-linters/bin
 NEXTEST := .cache/tools/cargo-nextest-0.9.132/bin/cargo-nextest
 MUTANTS := .cache/tools/cargo-mutants-27.1.0/bin/cargo-mutants
 # Programs of tests/ but for the long ones and those that need a cluster.
-TESTS := $(patsubst tests/%.rs,%,$(wildcard tests/*.rs)) $(patsubst tests/%/main.rs,%,$(wildcard tests/*/main.rs))
+TEST_FILES := $(wildcard $(foreach it,tests crates/*/tests,$(it)/*.rs $(it)/*/main.rs))
+TESTS := $(sort $(basename $(notdir $(TEST_FILES:/main.rs=))))
 QUICK_TESTS := $(filter-out engine real e2e host kubernetes_%,$(TESTS))
 # Tests that take long. The commit draws some of them: see `draw`.
 LONG := test(/(^|::)full_/)
@@ -109,7 +110,7 @@ check: $(BAO) kustomize helm sops encryption
 	$(TEST_PATH) $(call CRASH_POINTS,8) cargo test --locked --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)
 
 # What `make test` runs. The tests of Git repositories need kustomize, helm and sops.
-PLAIN_SUITES := attach journal runbook sources storage_mutations ui
+PLAIN_SUITES := attach journal released runbook sources storage_mutations toy ui
 NEEDS_TOOLS := gitops::
 CRASH_TESTS := resumes_after_crash_at_any_point cleanup_completes_after_crash_at_any_point
 STORIES := interview:: killed::resume_after_kill_in_step_restore kept_writes_reach_file_storage_and_raft_again

@@ -4,8 +4,6 @@
 #![allow(clippy::expect_used, missing_docs)]
 
 mod common;
-#[path = "../tests/journal/common.rs"]
-mod journal_common;
 
 use std::fs::File;
 use std::io::{Read, Write};
@@ -14,6 +12,7 @@ use std::time::Instant;
 
 use baoctl_core::journal::{ActionId, Journal, Record};
 use baoctl_core::model::ActionStatus;
+use baoctl_testkit::journal as journal_common;
 use common::{Table, Target, median};
 use journal_common::{header, result};
 

@@ -1,9 +1,6 @@
 //! The lock on a release and the journal copy, on a real cluster.
 #![allow(clippy::unwrap_used)]
 
-#[path = "released/mod.rs"]
-mod fixtures;
-
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -14,6 +11,7 @@ use baoctl_kubernetes::{
     Cluster, ClusterJournalCopy, Earlier, LockOwner, ReleaseLock, ReleaseLockError, holder,
     read_copy,
 };
+use baoctl_testkit::released as fixtures;
 use futures_util::future::join_all;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{Namespace, Secret};

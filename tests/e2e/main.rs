@@ -10,13 +10,9 @@ mod argo_cd;
 mod auto_unseal;
 mod automation;
 mod backup;
-#[path = "../behaviour/mod.rs"]
-mod behaviour;
 mod cases;
 mod client;
 mod cluster;
-#[path = "../commands/mod.rs"]
-mod commands;
 mod databases;
 mod direct;
 mod disaster;
@@ -28,11 +24,7 @@ mod flux_operations;
 mod helm;
 mod helmfile;
 mod hindered;
-#[path = "../journal/common.rs"]
-mod journal;
 mod keep_writes;
-#[path = "../later_writes/mod.rs"]
-mod later_writes;
 mod max_outage;
 mod migration;
 mod monitoring;
@@ -43,10 +35,6 @@ mod other_storages;
 mod other_systems;
 mod own_volume;
 mod platform;
-#[path = "../printed/mod.rs"]
-mod printed;
-#[path = "../terminal/mod.rs"]
-mod pty;
 mod reading_client;
 mod release;
 mod released;
@@ -74,12 +62,19 @@ use std::sync::RwLock;
 
 use libtest_mimic::{Arguments, Trial};
 
+use baoctl_testkit::behaviour;
+use baoctl_testkit::commands;
+use baoctl_testkit::journal;
+use baoctl_testkit::later_writes;
+use baoctl_testkit::printed;
+use baoctl_testkit::terminal as pty;
+
 /// Held for writing by a case whose faults must not hit another case.
 static CLUSTER: RwLock<()> = RwLock::new(());
 
 fn main() {
     let check = || {
-        commands::assert_complete(cases::COVERAGE, "--namespace");
+        commands::assert_complete(cases::COVERAGE, "--namespace", env!("CARGO_BIN_EXE_baoctl"));
         Ok(())
     };
     let mut trials = vec![Trial::test("each_command_has_a_case", check)];

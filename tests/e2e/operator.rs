@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 
 use crate::release::Release;
+use baoctl::cli::check_command_line;
 
 /// Longest time of a command; a longer one hangs.
 const LIMIT: Duration = Duration::from_mins(10);
@@ -210,7 +211,7 @@ impl Release {
         let status = child.wait().unwrap();
         text += &errors.join().unwrap();
         let code = status.code().unwrap_or(-1);
-        crate::printed::assert_commands_parse(&text);
+        crate::printed::assert_commands_parse(&text, check_command_line);
         crate::commands::record(args, code);
         println!(
             "    {:.0?}: baoctl {}, exit {code}",

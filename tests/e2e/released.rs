@@ -1,14 +1,13 @@
 //! The schedule of a released version, continued by this one. See `tests/released/README.md`.
 
-#[path = "../released/mod.rs"]
-mod fixtures;
-
 use serde_json::{Value, json};
 
 use crate::backup::{await_next, fetch, grant_rights};
 use crate::figures::Figures;
 use crate::release::{PLAIN, Release};
 use crate::rolling::run;
+
+use baoctl_testkit::released as fixtures;
 
 /// Creates the recorded login and objects, without what their cluster had added.
 fn apply_schedule(release: &Release, version: &str) {

@@ -8,14 +8,10 @@
 
 mod auto_unseal;
 mod backup_jobs;
-#[path = "../behaviour/mod.rs"]
-mod behaviour;
 mod cleanup;
 mod commands;
 mod crashes;
 mod exact;
-#[path = "../journal/common.rs"]
-mod journal;
 mod journal_copy;
 mod keep_writes;
 mod key_files;
@@ -28,8 +24,6 @@ mod other_cluster;
 mod outside_changes;
 mod overwrite;
 mod platform;
-#[path = "../processes/mod.rs"]
-mod processes;
 mod released;
 mod repair;
 mod reseed;
@@ -43,3 +37,6 @@ mod schedule;
 mod scripted;
 mod serving_case;
 mod upgrade;
+
+use baoctl_testkit::behaviour;
+use baoctl_testkit::processes;

@@ -1,11 +1,9 @@
 //! Runs of `migrate-vault` that a released version recorded on the scripted platform.
 
-#[path = "../released/mod.rs"]
-mod fixtures;
-
 use std::sync::Arc;
 
 use baoctl_engine::RollbackOptions;
+use baoctl_testkit::released as fixtures;
 
 use crate::scenario::run_to_end;
 use crate::scripted::{Faults, Lab, in_virtual_time};

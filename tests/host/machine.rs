@@ -1,5 +1,6 @@
 //! Machines and commands of the tests.
 
+use baoctl::cli::check_command_line;
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -49,7 +50,7 @@ pub fn attempt(words: &[&str], input: &str) -> (i32, String, String) {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let code = output.status.code().unwrap_or(-1);
     let (output, errors) = (text(&output.stdout), text(&output.stderr));
-    crate::printed::assert_commands_parse(&format!("{output}\n{errors}"));
+    crate::printed::assert_commands_parse(&format!("{output}\n{errors}"), check_command_line);
     (code, output, errors)
 }
 

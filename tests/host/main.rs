@@ -6,23 +6,15 @@
 mod auto_unseal;
 mod backup;
 mod cluster;
-#[path = "../commands/mod.rs"]
-mod commands;
 mod container;
 mod container_faults;
 mod docker;
 mod keep_writes;
-#[path = "../later_writes/mod.rs"]
-mod later_writes;
 mod machine;
 mod next_start;
 mod package;
 mod pebbledb;
 mod postgresql;
-#[path = "../printed/mod.rs"]
-mod printed;
-#[path = "../terminal/mod.rs"]
-mod pty;
 mod released;
 mod repair;
 mod restore;
@@ -31,6 +23,11 @@ mod starts;
 mod terminal;
 mod unit;
 mod unit_faults;
+
+use baoctl_testkit::commands;
+use baoctl_testkit::later_writes;
+use baoctl_testkit::printed;
+use baoctl_testkit::terminal as pty;
 
 /// The tests that run each command.
 const COVERAGE: commands::Coverage = &[
@@ -66,7 +63,7 @@ const COVERAGE: commands::Coverage = &[
 
 #[test]
 fn each_command_has_a_test() {
-    commands::assert_complete(COVERAGE, "--unit");
+    commands::assert_complete(COVERAGE, "--unit", env!("CARGO_BIN_EXE_baoctl"));
 }
 
 /// Asserts that this test has run the commands that it answers for.

@@ -1,10 +1,9 @@
 //! Runs of a released version on hosts, continued by this one. See `tests/released/README.md`.
 
-#[path = "../released/mod.rs"]
-mod fixtures;
-
 use crate::machine::{Container, run};
 use crate::unit::{assert_old_data_is_whole, assert_serves};
+
+use baoctl_testkit::released as fixtures;
 
 /// Starts the server, and unseals it where its unit does not.
 const START: &str = r#"systemctl start openbao

@@ -8,8 +8,6 @@
 
 mod auto_unseal;
 mod backup;
-#[path = "../behaviour/mod.rs"]
-mod behaviour;
 mod cleanup;
 mod direct;
 mod elections;
@@ -19,11 +17,7 @@ mod health;
 mod inputs;
 mod interview;
 mod isolation;
-#[path = "../journal/common.rs"]
-mod journal;
 mod killed;
-#[path = "../later_writes/mod.rs"]
-mod later_writes;
 mod leases;
 mod local_platform;
 mod max_outage;
@@ -35,13 +29,7 @@ mod operator_migrate;
 mod own_runbook;
 mod pebbledb;
 mod postgres;
-#[path = "../printed/mod.rs"]
-mod printed;
-#[path = "../processes/mod.rs"]
-mod processes;
 mod pruning;
-#[path = "../terminal/mod.rs"]
-mod pty;
 mod released;
 mod replay;
 mod rescue;
@@ -61,3 +49,9 @@ mod two_stores;
 mod unsealed_twice;
 mod watch;
 mod work;
+
+use baoctl_testkit::behaviour;
+use baoctl_testkit::later_writes;
+use baoctl_testkit::printed;
+use baoctl_testkit::processes;
+use baoctl_testkit::terminal as pty;

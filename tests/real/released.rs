@@ -1,8 +1,6 @@
 //! Runs of a released version, continued by this one on their own servers.
 
 mod chains;
-#[path = "../released/mod.rs"]
-pub mod fixtures;
 mod operations;
 mod rolling;
 
@@ -12,6 +10,7 @@ use baoctl_bao::Node;
 use baoctl_checks::context::Keys;
 use baoctl_platform::SecretName;
 use baoctl_platform::prelude::*;
+pub use baoctl_testkit::released as fixtures;
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 

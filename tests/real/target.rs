@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use baoctl::cli::check_command_line;
 use baoctl_bao::{Health, HttpNode, Node};
 use baoctl_checks::context::Keys;
 use baoctl_core::model::StorageKind;
@@ -280,7 +281,10 @@ pub struct CommandOutput {
 impl From<std::process::Output> for CommandOutput {
     fn from(output: std::process::Output) -> Self {
         for text in [&output.stdout, &output.stderr] {
-            crate::printed::assert_commands_parse(&String::from_utf8_lossy(text));
+            crate::printed::assert_commands_parse(
+                &String::from_utf8_lossy(text),
+                check_command_line,
+            );
         }
         Self {
             code: output.status.code().unwrap_or(-1),

@@ -15,10 +15,8 @@ fn build_command(target: &TestTarget, args: &[&str]) -> CommandBuilder {
     command
 }
 
-impl Session {
-    fn start(target: &TestTarget, args: &[&str]) -> Self {
-        Self::spawn(build_command(target, args))
-    }
+fn start_session(target: &TestTarget, args: &[&str]) -> Session {
+    Session::spawn(build_command(target, args))
 }
 
 /// Waits until the run has ended, and expects all data on three voters.
@@ -44,7 +42,7 @@ const ROUTE: &str = "Which route?";
 fn first_question_offers_the_routes_unless_a_flag_answers() {
     let target = TestTarget::with_source(&["--entries", "20"]);
     let args = ["migrate-raft", "--platform=local", "--until=backup"];
-    let mut session = Session::start(&target, &args);
+    let mut session = start_session(&target, &args);
     let at = session.expect(0, "the nine steps");
     session.press(ESCAPE);
     session.expect(at, "you gave no answer");
@@ -54,7 +52,7 @@ fn first_question_offers_the_routes_unless_a_flag_answers() {
         (&["--standby-reads"], "migrate-raft-fast"),
         (&["--yes", "--consistent-reads"], "migrate-raft"),
     ] {
-        let mut session = Session::start(&target, &[&args, flags].concat());
+        let mut session = start_session(&target, &[&args, flags].concat());
         if !flags.contains(&"--yes") {
             session.choose(0, ROUTE, runbook);
         }
@@ -85,7 +83,7 @@ fn signal_at_a_question_restores_the_terminal_settings() {
     ] {
         let args = [&["migrate-raft", "--platform", "local"], args].concat();
         let before = open_terminal().master.get_termios().unwrap();
-        let mut session = Session::start(&target, &args);
+        let mut session = start_session(&target, &args);
         let settings = |session: &Session| session.master.get_termios().unwrap();
         session.expect(0, question);
         while settings(&session) == before {
@@ -106,7 +104,7 @@ fn signal_at_a_question_restores_the_terminal_settings() {
 fn declined_outage_leaves_the_source_serving() {
     let target = TestTarget::with_source(&["--entries", "50"]);
     let migrate = ["migrate-raft", "--platform=local", "--standby-reads"];
-    let mut session = Session::start(&target, &migrate);
+    let mut session = start_session(&target, &migrate);
     session.choose(0, ROUTE, "migrate-raft ");
     let at = session.expect(0, "Plan");
     let at = session.expect(at, "once: never");
@@ -137,7 +135,7 @@ fn declined_outage_leaves_the_source_serving() {
 fn ctrl_c_stops_after_the_running_action_and_shows_resume() {
     let target = TestTarget::with_source(&["--entries", "50"]);
     let args = ["migrate-raft", "--platform", "local", "--yes"];
-    let mut session = Session::start(&target, &args);
+    let mut session = start_session(&target, &args);
     session.expect(0, "restore a copy on a scratch node");
     session.press("\u{3}");
     session.expect(0, "the run continues while you choose");
@@ -167,7 +165,7 @@ fn pause_is_asked_at_the_terminal_only_until_it_is_answered() {
         "--runbook",
         book,
     ];
-    let mut session = Session::start(&target, &[&args[..], &until].concat());
+    let mut session = start_session(&target, &[&args[..], &until].concat());
     // The output of the program is shown as it comes.
     let at = session.expect(0, "opened change-");
     let at = session.expect(at, "Has the change board agreed to the outage?");
@@ -176,7 +174,7 @@ fn pause_is_asked_at_the_terminal_only_until_it_is_answered() {
     session.expect(at, "you declined the step `agree`");
     assert_eq!(session.end(), 3);
     let resume = ["resume", "--yes", "--until", "agree"];
-    let mut session = Session::start(&target, &resume);
+    let mut session = start_session(&target, &resume);
     session.expect(0, "[y/N]");
     // Twice is as good as a choice.
     session.press("\u{3}");
@@ -185,7 +183,7 @@ fn pause_is_asked_at_the_terminal_only_until_it_is_answered() {
     session.expect(0, "stopped by Ctrl-C between two actions");
     assert_eq!(session.end(), 130);
     for answered in [false, true] {
-        let mut session = Session::start(&target, &resume);
+        let mut session = start_session(&target, &resume);
         if !answered {
             session.expect(0, "[y/N]");
             session.answer("y");
@@ -200,7 +198,7 @@ fn pause_is_asked_at_the_terminal_only_until_it_is_answered() {
 #[test]
 fn run_continues_when_its_terminal_is_closed_during_outage() {
     let target = TestTarget::with_source(&["--entries", "50"]);
-    let session = Session::start(&target, &[&MIGRATE[..], &FAST].concat());
+    let session = start_session(&target, &[&MIGRATE[..], &FAST].concat());
     session.expect(0, "clients are not served");
     drop(session);
     assert_finished(&target);
@@ -225,13 +223,13 @@ fn run_continues_when_its_terminal_is_not_read() {
 fn second_terminal_answers_questions_and_rolls_back() {
     let target = TestTarget::with_source(&["--entries", "50"]);
     let start = ["migrate-raft", "--platform", "local", "--yes"];
-    let mut first = Session::start(&target, &[&start[..], &FAST].concat());
+    let mut first = start_session(&target, &[&start[..], &FAST].concat());
     first.expect(0, "Type local to confirm");
     target
         .run(&["status"])
         .expect_code(0)
         .expect_words(&["it waits for an answer: step"]);
-    let mut second = Session::start(&target, &["attach"]);
+    let mut second = start_session(&target, &["attach"]);
     second.expect(0, "Type local to confirm");
     second.press("\u{3}");
     second.expect(0, "pause before the next step");
@@ -264,7 +262,7 @@ fn rollback_at_a_terminal_offers_to_keep_the_writes() {
     let target = TestTarget::with_source(&["--entries=20"]);
     let route = ["--runbook=migrate-raft-direct", "--voters=1"];
     target.run(&[&MIGRATE[..], &route].concat()).expect_code(0);
-    let mut session = Session::start(&target, &["rollback"]);
+    let mut session = start_session(&target, &["rollback"]);
     let at = session.expect(0, "every write is kept");
     session.expect(at, WORD);
     session.answer(WORD);

@@ -1,14 +1,12 @@
 //! Runbooks and step names of release 565e4f8.
 
-#[path = "../released/mod.rs"]
-mod fixtures;
-
 use baoctl_actions::action::{ActionSpec, DeclaredImpact};
 use baoctl_actions::operation::kind_of;
 use baoctl_actions::runbook::{Loaded, ManualStep};
 use baoctl_checks::contract::RunKind;
 use baoctl_core::journal::State;
 use baoctl_engine::StepRange;
+use baoctl_testkit::released as fixtures;
 
 fn read(name: &str) -> String {
     String::from_utf8(fixtures::read_file(&format!(

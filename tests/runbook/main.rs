@@ -1,4 +1,4 @@
-//! The built-in runbooks, the validation of runbooks and their documentation.
+//! The plans of runbooks, as the program makes and shows them.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -6,11 +6,5 @@
     reason = "it is all test"
 )]
 
-mod docs;
 mod earlier;
-mod edited;
-mod embedded;
-mod errors;
-#[path = "../journal/common.rs"]
-mod journal;
 mod operation;

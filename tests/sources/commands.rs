@@ -4,6 +4,7 @@ use regex::Regex;
 
 use crate::layers::sources;
 use crate::printed::assert_commands_parse;
+use baoctl::cli::check_command_line;
 
 #[test]
 fn each_command_in_a_message_is_one_of_the_parser() {
@@ -15,7 +16,7 @@ fn each_command_in_a_message_is_one_of_the_parser() {
     for code in sources().values() {
         let code = continued.replace_all(code.split("mod tests {").next().unwrap(), "");
         for found in command.find_iter(&code) {
-            assert_commands_parse(found.as_str());
+            assert_commands_parse(found.as_str(), check_command_line);
             count += 1;
         }
     }
@@ -31,7 +32,7 @@ fn printed_command_that_does_not_work_fails_its_test() {
         r#"{"next": ["baoctl attach --host a,b"]}"#,
     ] {
         assert!(
-            std::panic::catch_unwind(|| assert_commands_parse(output)).is_err(),
+            std::panic::catch_unwind(|| assert_commands_parse(output, check_command_line)).is_err(),
             "{output}"
         );
     }

@@ -10,6 +10,6 @@ mod armed;
 mod commands;
 mod generated;
 mod layers;
-#[path = "../printed/mod.rs"]
-mod printed;
 mod words;
+
+use baoctl_testkit::printed;
