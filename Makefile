@@ -1,5 +1,5 @@
 # Two commands do all the set-up: `make rehearse` and `make test`.
-.PHONY: promtool bench-cluster mutants explore myhostname encryption moto etcd postgresql consul conda kustomize helm install dist fuzz rehearse check nextest test test-more test-root test-full test-tools e2e-tools draw draw-short draw-e2e lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
+.PHONY: promtool bench-cluster mutants explore myhostname encryption moto etcd postgresql consul conda kustomize helm install dist fuzz rehearse check nextest test test-more test-root test-full test-tools e2e-tools drawn draw draw-short draw-e2e lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
 
 BAO := .cache/bao/2.6.2/bao
 # Serves from `pebbledb`, which 2.6 does not have, and not from `file`.
@@ -160,6 +160,13 @@ DRAWN_CASE = $(word $(shell echo $$(($(BAOCTL_CRASH_OFFSET) % $(words $(SHARED_C
 e2e-full:
 	$(if $(ARGS)$(BAOCTL_E2E_KUBECONFIG),,tests/cluster/cluster build-controllers)
 	BAOCTL_E2E_FULL=1 $(MAKE) e2e
+
+## What `.ci/run` leaves out: the other short tests, ten minutes of the explorer, and a part of the long tests.
+drawn:
+	$(MAKE) draw-short PARTS=1
+	$(MAKE) explore MINUTES=10
+	$(MAKE) draw
+	$(MAKE) draw-e2e
 
 ## One of PARTS equal parts of the long tests on real servers. The commit chooses it, or PART does. ROUND=1 takes the next.
 draw: PARTS ?= 12
