@@ -111,7 +111,7 @@ check: $(BAO) kustomize helm sops encryption
 
 # What `make test` runs. The tests of Git repositories need kustomize, helm and sops.
 PLAIN_SUITES := attach journal released runbook sources storage_mutations toy ui
-NEEDS_TOOLS := gitops::
+NEEDS_TOOLS := baoctl-gitops
 CRASH_TESTS := resumes_after_crash_at_any_point cleanup_completes_after_crash_at_any_point
 STORIES := interview:: killed::resume_after_kill_in_step_restore kept_writes_reach_file_storage_and_raft_again
 # Most tests wait for servers.
@@ -120,7 +120,7 @@ PLAIN_TEST = $(call CRASH_POINTS,32) cargo test --locked --quiet $(1) -- --test-
 ## The quick suites, a crash test of each operation, and a few stories on real servers. It needs only `bao`.
 test: $(BAO)
 	cargo test --locked --no-run --lib $(addprefix --test ,$(PLAIN_SUITES) engine real)
-	$(call PLAIN_TEST,--lib $(PLAIN_SUITES:%=--test %)) --skip $(NEEDS_TOOLS)
+	$(call PLAIN_TEST,--workspace --exclude $(NEEDS_TOOLS) --lib $(PLAIN_SUITES:%=--test %))
 	$(call PLAIN_TEST,--test engine) $(CRASH_TESTS)
 	$(call PLAIN_TEST,--test real) $(STORIES)
 	@echo "Left out: the tests of Git repositories, other faults and other stories (make test-more);"
@@ -129,7 +129,7 @@ test: $(BAO)
 
 ## The other tests that need neither a cluster nor root, but for the long ones. ARGS is for nextest: `ARGS=rolling::`.
 any_of = ($(foreach it,$(2),$(1)($(it)) |) none())
-IN_MAKE_TEST = (kind(lib) | $(call any_of,binary,$(PLAIN_SUITES))) & not test($(NEEDS_TOOLS)) \
+IN_MAKE_TEST = (kind(lib) | $(call any_of,binary,$(PLAIN_SUITES))) & not package($(NEEDS_TOOLS)) \
   | binary(engine) & $(call any_of,test,$(CRASH_TESTS)) | binary(real) & $(call any_of,test,$(STORIES))
 test-more: test-tools
 	$(call CRASH_POINTS,32) $(RUN_TESTS) -E '$(SHORT)$(if $(ARGS),, & not ($(IN_MAKE_TEST)))' $(ARGS)

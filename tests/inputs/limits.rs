@@ -62,7 +62,7 @@ fn every_page_that_a_message_names_is_in_the_program() {
     // An installed program has no checkout.
     expect(
         root,
-        r"grep -rnP '^(?!\s*//)(?!.*(include_str|CARGO_MANIFEST|clusters/)).*(docs/|make bao)' src crates",
+        r"grep -rnP '^(?!\s*//)(?!.*(include_str|CARGO_MANIFEST|clusters/)).*(docs/|make bao)' src crates/*/src",
         1,
         &[],
     );

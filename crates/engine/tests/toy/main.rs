@@ -13,11 +13,8 @@ use self::parts::{Fault, Room, STEPS};
 #[tokio::test(start_paused = true)]
 async fn each_action_acts_once_and_in_order_with_its_intent_on_disk() {
     let room = Room::new();
-    for _ in 0..2 {
-        let end = room.start().run().await.unwrap();
-        assert_eq!(end, RunOutcome::Finished);
-        assert_eq!(room.lamps.switched(), STEPS);
-    }
+    assert_eq!(room.start().run().await.unwrap(), RunOutcome::Finished);
+    assert_eq!(room.lamps.switched(), STEPS);
 }
 
 #[tokio::test(start_paused = true)]

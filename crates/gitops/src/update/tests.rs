@@ -29,7 +29,7 @@ fn with_tools(name: &str, test: fn()) {
     let path = format!("{}:{}", tools.join(":"), std::env::var("PATH").unwrap());
     let directory = tempfile::tempdir().unwrap();
     let mut command = Command::new(std::env::current_exe().unwrap());
-    command.arg(format!("gitops::update::tests::{name}"));
+    command.arg(format!("update::tests::{name}"));
     command.env(MARK, "1").env("PATH", path);
     command.env(KEY_FILE, directory.path().join("age.key"));
     for role in ["AUTHOR", "COMMITTER"] {
