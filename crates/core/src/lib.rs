@@ -1,7 +1,7 @@
-//! What every other crate builds on: plain data, private files, other programs, events and the journal.
+//! The base of every other crate: plain data, files, other programs, events and the journal.
 //!
-//! It may use no other crate of this workspace. `earlier` is the one module that knows the old forms
-//! of what users have stored.
+//! It may use no other crate of this workspace. `earlier` is the one module that knows the old
+//! forms of what users have stored.
 
 pub mod earlier;
 pub mod event;
