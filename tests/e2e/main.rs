@@ -64,7 +64,6 @@ use libtest_mimic::{Arguments, Trial};
 
 use baoctl_testkit::behaviour;
 use baoctl_testkit::commands;
-use baoctl_testkit::journal;
 use baoctl_testkit::later_writes;
 use baoctl_testkit::printed;
 use baoctl_testkit::terminal as pty;
