@@ -12,7 +12,7 @@ ETCD := .cache/etcd/3.4.16/bin/etcdctl
 MOTO := .cache/moto/5.2.7/moto
 S3CMD := .cache/s3cmd/2.4.0/bin/s3cmd
 ENCRYPTION := .cache/encryption/bin/age
-CRYPTOGRAPHY := .cache/cryptography/48.0.0/cryptography
+CRYPTOGRAPHY := .cache/cryptography/51.0.1/cryptography
 RATTLER := .cache/tools/rattler
 DENY_VERSION := 0.19.0
 DENY := .cache/tools/cargo-deny-$(DENY_VERSION)/bin/cargo-deny
@@ -315,7 +315,7 @@ conda: $(RATTLER)
 	  asyncio.run(rattler.install(found, target_prefix="$(INTO)", show_progress=False)); os._exit(0)' $(PACKAGES)
 
 $(RATTLER):
-	python3 -m pip install --quiet --only-binary :all: --target $@ py-rattler==0.28.0
+	python3 -m pip install --quiet --only-binary :all: --target $@ py-rattler==0.30.2
 
 ## A real three-node Kubernetes on this machine, for root; the first start installs it, some minutes.
 cluster-up: bao

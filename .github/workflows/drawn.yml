@@ -23,6 +23,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.11"
+          python-version: "3.15"
       # The hosts and the cluster need root.
       - run: sudo --preserve-env env "PATH=$PATH" make drawn

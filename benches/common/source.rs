@@ -84,7 +84,7 @@ pub fn send(address: &str, token: &str, path: &str, body: &str) -> String {
         stream.write_all(request.as_bytes())?;
         stream.read_to_string(&mut answer)
     });
-    sent.map(|_| answer).unwrap_or_default()
+    sent.map_or_default(|_| answer)
 }
 
 /// Returns true if the write is acknowledged.

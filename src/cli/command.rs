@@ -242,7 +242,7 @@ fn command_line() -> clap::Command {
         for name in names {
             let about = command.find_subcommand(name);
             let about = about.and_then(clap::Command::get_about);
-            let about = about.map(ToString::to_string).unwrap_or_default();
+            let about = about.map_or_default(ToString::to_string);
             let _ = writeln!(template, "  {name:<14}{about}");
         }
     }

@@ -132,7 +132,7 @@ impl Engine<'_> {
         if state.is_in_outage() {
             return;
         }
-        let checks = fact::<Checks>(state).map(|it| it.0).unwrap_or_default();
+        let checks = fact::<Checks>(state).map_or_default(|it| it.0);
         let were_shown = !state.was_done_earlier(Checks::FROM);
         consequences.extend(if self.operator.can_wait() {
             list_fitting_warnings(&checks, consequences, were_shown)

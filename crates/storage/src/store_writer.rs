@@ -122,7 +122,7 @@ fn write_store_at(
         while let Some((edited, value)) = pending.next_if(|it| it.0.as_str() <= key) {
             push(edited, value.as_deref())?;
         }
-        push(key, Some(value).filter(|_| !edits.contains_key(key)))
+        push(key, (!edits.contains_key(key)).then_some(value))
     })?;
     pending.try_for_each(|(key, value)| push(key, value.as_deref()))?;
     let root = data.finish(&mut pages).map_err(failed)?;
@@ -243,7 +243,7 @@ impl Pages {
 
     /// Writes a page, and returns the element of a branch that leads to it.
     fn write_child(&mut self, kind: u64, elements: &[Element]) -> io::Result<Element> {
-        let key = elements.first().map(Element::key).unwrap_or_default();
+        let key = elements.first().map_or_default(Element::key);
         Ok(Element {
             number: self.write(kind, elements)?,
             ..Element::leaf(0, key, &[])
@@ -264,7 +264,7 @@ struct Tree {
 impl Tree {
     fn push(&mut self, pages: &mut Pages, element: Element) -> io::Result<()> {
         // The server would not find an entry that is out of order.
-        if self.leaf.last().map(Element::key).unwrap_or_default() >= element.key() {
+        if self.leaf.last().map_or_default(Element::key) >= element.key() {
             return Err(io::Error::other(
                 "the keys of the snapshot are not in order",
             ));

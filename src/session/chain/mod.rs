@@ -231,7 +231,9 @@ impl Chain {
     /// Says what a new run of this operation does to the rollbacks of earlier ones.
     pub(super) fn describe_new_run(&self, profile: &Profile) -> Option<String> {
         let names = profile.marker.and(self.name_reversible(Uuid::max()))?;
-        let replaces = Some("it gives the target other data").filter(|_| profile.replaces_data());
+        let replaces = profile
+            .replaces_data()
+            .then_some("it gives the target other data");
         let why = profile.explain_no_rollback().or(replaces);
         Some(match why {
             Some(why) => format!(

@@ -57,7 +57,7 @@ impl Action for Init {
                 it.threshold
             )
         };
-        let shares = ctx.find().map(describe).unwrap_or_default();
+        let shares = ctx.find().map_or_default(describe);
         Ok(calls![
             "{first}: PUT sys/init{shares}, as on the source",
             "write its keys to a Secret of the run",

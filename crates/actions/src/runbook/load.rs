@@ -98,7 +98,15 @@ fn check_version(text: &str) -> std::result::Result<(), Vec<TypeError>> {
 }
 
 fn parse_yaml<T: DeserializeOwned>(text: &str) -> std::result::Result<T, TypeError> {
-    serde_saphyr::from_str(text).map_err(|error| describe_error(&error))
+    serde_saphyr::from_str_with_options(text, yaml_options()).map_err(|it| describe_error(&it))
+}
+
+/// Returns the options of the parser. A number or a boolean may stand in quotes, as templates write it.
+pub(super) fn yaml_options() -> serde_saphyr::Options {
+    serde_saphyr::options! {
+        coerce_quoted_scalars: true,
+        reject_tagged_field_names: false,
+    }
 }
 
 /// Converts an error of the parser to a message with its position.

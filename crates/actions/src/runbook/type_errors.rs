@@ -8,8 +8,9 @@ use serde::de::{
     Deserialize, DeserializeOwned, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess,
     Visitor,
 };
-use serde_saphyr::{Spanned, with_deserializer_from_str};
+use serde_saphyr::{Spanned, with_deserializer_from_str_with_options};
 
+use super::load::yaml_options;
 use super::load::{TypeError, describe_error, missing, unknown};
 use super::raw::{MANUAL, OPERATION, RUNBOOK, RawAction, STEP};
 use baoctl_checks::contract::{ManualStep, RunKind};
@@ -74,7 +75,9 @@ impl Parts<'_> {
             return None;
         }
         let part = Only::new(path);
-        let read = with_deserializer_from_str(self.text, |yaml| part.deserialize(yaml));
+        let read = with_deserializer_from_str_with_options(self.text, yaml_options(), |yaml| {
+            part.deserialize(yaml)
+        });
         read.unwrap_or_else(|error| {
             self.found.push(describe_error(&error));
             None

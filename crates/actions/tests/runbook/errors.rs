@@ -39,6 +39,15 @@ fn refused(base: &str, changes: &[(&str, &str)]) -> String {
 }
 
 #[test]
+fn numbers_and_booleans_in_quotes_mean_the_same() {
+    let text = FAST.replace("version: 1", "version: \"1\"");
+    let text = text.replace("replicas: 3", "replicas: '3'");
+    let text = text.replace("include-raft-tls: true", "include-raft-tls: \"true\"");
+    assert!(text.contains("\"true\"") && text.contains("'3'"));
+    assert_eq!(parse(&text).unwrap(), parse(FAST).unwrap());
+}
+
+#[test]
 fn ill_typed_runbooks_are_refused_with_their_position() {
     let cases: &[(&str, &str)] = &[
         ("version: 1", "version: 2\nlater: true"),

@@ -52,7 +52,15 @@ impl Default for Deadlines {
 /// Installs the TLS provider for the whole process. Call it first in `main`; it can be repeated.
 pub fn install_crypto() {
     // An error means that a provider is already installed.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = create_provider().install_default();
+}
+
+#[expect(
+    deprecated,
+    reason = "it lacks post-quantum key exchange; `ring` also opens the barrier"
+)]
+pub(super) fn create_provider() -> rustls::crypto::CryptoProvider {
+    rustls::crypto::ring::default_provider()
 }
 
 /// How to connect to a node, besides its address.

@@ -7,9 +7,7 @@ use std::io;
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{
-    WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature,
-};
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, OtherError, SignatureScheme};
@@ -22,7 +20,7 @@ use super::tls::NO_IDENTITY;
 pub(super) fn trust_only(pem: &[u8], identity: Option<&[u8]>) -> Result<ClientConfig, String> {
     let certificate = CertificateDer::from_pem_slice(pem);
     let certificate = certificate.map_err(|error| format!("its certificate: {error}"))?;
-    let provider = ring::default_provider();
+    let provider = super::client::create_provider();
     let verifier = OnlyCertificate {
         certificate,
         algorithms: provider.signature_verification_algorithms,

@@ -84,7 +84,7 @@ impl SnapshotFile {
     }
 
     pub(super) fn entry(&self, key: &str) -> &[u8] {
-        self.entries.get(key).map(Vec::as_slice).unwrap_or_default()
+        self.entries.get(key).map_or_default(Vec::as_slice)
     }
 
     /// True if the list has the same checksums as the snapshot, in any order.

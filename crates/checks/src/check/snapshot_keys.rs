@@ -129,7 +129,7 @@ fn open_keyring(
     entries: &BTreeMap<String, Vec<u8>>,
     keys: &Keys,
 ) -> std::result::Result<(Barrier, Secret), BarrierError> {
-    let entry = |key: &str| entries.get(key).map(Vec::as_slice).unwrap_or_default();
+    let entry = |key: &str| entries.get(key).map_or_default(Vec::as_slice);
     let seal = serde_json::from_slice(entry(SEAL)).ok();
     let seal = seal.filter(SealConfig::is_shamir);
     let seal = seal.ok_or_else(|| BarrierError::UnknownFormat(SEAL.into()))?;

@@ -79,7 +79,7 @@ pub(super) async fn check_peers(ctx: &Context, file: &Path, findings: &mut Findi
     let (id, own) = ("snapshot-peers", ctx.platform.node_id(&ctx.first()?)?);
     let mut snapshot = SnapshotReader::open(file)?;
     while snapshot.meta().is_none() && snapshot.next_entry()?.is_some() {}
-    let mut peers = snapshot.meta().map(Meta::list_peers).unwrap_or_default();
+    let mut peers = snapshot.meta().map_or_default(Meta::list_peers);
     // The address of another machine's loopback would lead to this one.
     let is_local = |it: &str| {
         ["127.", "localhost:", "[::1]"]

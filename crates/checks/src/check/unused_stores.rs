@@ -58,7 +58,7 @@ pub(super) async fn check_beside_raft(
     found: &VolumeStores,
     findings: &mut Findings,
 ) {
-    let raft = Some(StorageKind::Raft).filter(|_| found.has_configured);
+    let raft = found.has_configured.then_some(StorageKind::Raft);
     for store in &found.others {
         match compare(ctx, store, raft).await.ok().flatten() {
             Some(copy) if copy.lacks_secrets && !ctx.arguments.history.is_moved => {

@@ -218,7 +218,7 @@ impl Situation {
             .iter()
             .filter(|it| it.problem.misleads_clients(survey, it));
         let misleading = misleading.map(Fault::to_string).join("; ");
-        let but = Some(format!(", but {misleading}")).filter(|_| !misleading.is_empty());
+        let but = (!misleading.is_empty()).then(|| format!(", but {misleading}"));
         let is_old_server = |it: &&MemberSurvey| {
             it.process == ProcessState::Active && it.find_old_storage().is_some()
         };
@@ -262,7 +262,7 @@ impl Situation {
                 } else {
                     "no member leads"
                 };
-                let causes = Some(format!(" ({causes})")).filter(|_| !causes.is_empty());
+                let causes = (!causes.is_empty()).then(|| format!(" ({causes})"));
                 format!(
                     "clients are not served: {state}{}",
                     causes.unwrap_or_default()

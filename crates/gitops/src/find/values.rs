@@ -93,13 +93,7 @@ impl<'a> Values<'a> {
                     .document(Path::new(file))
                     .filter(|it| !self.is_in(it))?;
                 let mut values = self.installer.locate(document, Vec::new())?.content;
-                Some((
-                    file,
-                    values
-                        .get_mut("server")
-                        .map(Value::take)
-                        .unwrap_or_default(),
-                ))
+                Some((file, values.get_mut("server").map_or_default(Value::take)))
             })
     }
 

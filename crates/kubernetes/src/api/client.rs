@@ -357,7 +357,7 @@ pub(crate) fn missing_permission(message: &str) -> Option<String> {
     let (verb, rest) = rest.split_once(" resource \"")?;
     let (resource, rest) = rest.split_once('"')?;
     let group = quoted_after(rest, "in API group \"").filter(|group| !group.is_empty());
-    let group = group.map(|it| format!(" of {it}")).unwrap_or_default();
+    let group = group.map_or_default(|it| format!(" of {it}"));
     let place = quoted_after(rest, "in the namespace \"");
     let place = place.map_or_else(String::new, |it| format!(" in namespace {it}"));
     Some(format!("`{verb}` `{resource}`{group}{place}"))

@@ -24,7 +24,7 @@ pub(super) fn build_client(config: &Config) -> kube::Result<Client> {
         None => build_over(tcp, config),
         Some(it) if it.scheme_str() == Some("socks5") => build_over(SocksV5::new(it, tcp), config),
         Some(proxy) => {
-            let matcher = Matcher::builder().all(proxy.to_string()).build();
+            let matcher = Matcher::builder().all(proxy.to_string()).build_lossy();
             let parsed = matcher.intercept(&config.cluster_url);
             let tunnel = Tunnel::new(proxy, config.rustls_https_connector_with_connector(tcp)?);
             match parsed.and_then(|it| it.basic_auth().cloned()) {

@@ -51,7 +51,7 @@ fn is_direct(config: &Config, exceptions: &str) -> bool {
     host == "localhost"
         || host.parse().is_ok_and(|it: IpAddr| it.is_loopback())
         || entries.contains(&"*")
-        || matcher.build().intercept(server).is_none()
+        || matcher.build_lossy().intercept(server).is_none()
 }
 
 #[cfg(test)]

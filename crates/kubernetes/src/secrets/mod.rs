@@ -57,7 +57,7 @@ impl KubernetesPlatform {
     /// Reads the fields of a Secret; none if it does not exist.
     pub async fn read_secret_fields(&self, name: &str) -> Result<SecretData> {
         let found = self.cluster.find(name).await?;
-        Ok(found.map(take_fields).unwrap_or_default())
+        Ok(found.map_or_default(take_fields))
     }
 }
 

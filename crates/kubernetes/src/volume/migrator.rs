@@ -143,7 +143,7 @@ impl KubernetesPlatform {
         let (pvc_template, _) = self.layout.pvc_template_of(&config.path)?;
         let server = self.pod(member).await?;
         MigrationPod {
-            template: &set.spec.map(|spec| spec.template).unwrap_or_default(),
+            template: &set.spec.map_or_default(|spec| spec.template),
             config: &config,
             member,
             service: &self.layout.service,

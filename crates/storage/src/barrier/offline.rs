@@ -98,7 +98,7 @@ impl StoredCopy {
             Ok(())
         })?;
         let keyring = core.get(KEYRING).ok_or(StorageError::NoKeyring)?;
-        let entry = |key: &str| core.get(key).map(Vec::as_slice).unwrap_or_default();
+        let entry = |key: &str| core.get(key).map_or_default(Vec::as_slice);
         let threshold = decode(SEAL, entry(SEAL))?["secret_threshold"].take();
         let threshold = serde_json::from_value(threshold).map_err(|_| unknown_format(SEAL))?;
         let barrier = Barrier::open(shares, threshold, entry(UNSEAL_KEYS), keyring)?;
@@ -271,7 +271,7 @@ pub(super) fn table_name(key: &str) -> &str {
 /// Returns the rows of a whole table, or the single row that Raft stores in an entry.
 pub(super) fn list_rows(table: &Value) -> &[Value] {
     match table.get("entries") {
-        Some(rows) => rows.as_array().map(Vec::as_slice).unwrap_or_default(),
+        Some(rows) => rows.as_array().map_or_default(Vec::as_slice),
         None => std::slice::from_ref(table),
     }
 }

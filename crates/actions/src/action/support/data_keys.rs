@@ -32,7 +32,7 @@ pub async fn data_key_fingerprints(
         Ok(entries)
     })
     .await?;
-    let entry = |key| entries.get(key).map(Vec::as_slice).unwrap_or_default();
+    let entry = |key| entries.get(key).map_or_default(Vec::as_slice);
     let barrier = Barrier::open(&shares, threshold, entry(UNSEAL_KEYS), entry(KEYRING));
     let found = barrier.map(|barrier| barrier.fingerprints(ctx.run.as_bytes()));
     Ok(found.unwrap_or_else(|error| {

@@ -17,8 +17,7 @@ fn shown(request: &Request) -> String {
     let query = request
         .url
         .query()
-        .map(|query| format!("?{query}"))
-        .unwrap_or_default();
+        .map_or_default(|query| format!("?{query}"));
     format!(
         "{} {}{query} [{token}] {}",
         request.method,
