@@ -11,15 +11,12 @@ use super::keys::KeysArgs;
 use super::reads::WantedCluster;
 use crate::attach::{self, Host, Viewer};
 use crate::session::{
-    CLUSTER_ID, Chain, CommandError, Exit, OpenTarget, OrExit, Result, RunOptions, check_range,
-    load_runbook,
+    Chain, CommandError, Exit, OpenTarget, OrExit, Result, RunOptions, check_range, load_runbook,
 };
 use crate::ui::{self, Clock, Output};
 use baoctl_actions::operation::{RunKind, choose_route, command_of, kind_of};
 use baoctl_actions::runbook::Loaded;
-use baoctl_checks::context::{
-    JOIN_CLUSTER, RepositorySource, RunArguments, SnapshotSource, Source,
-};
+use baoctl_checks::context::{JOIN_CLUSTER, RepositorySource, RunInputs, SnapshotSource, Source};
 use baoctl_engine::{StepRange, fact};
 use baoctl_storage::input::Preference;
 
@@ -165,13 +162,13 @@ pub struct RunbookArgs {
 }
 
 impl RunbookArgs {
-    /// Adds the flags that give something up to the arguments of a run.
-    pub(super) fn add_to(&self, arguments: RunArguments) -> RunArguments {
-        RunArguments {
+    /// Adds the flags that give something up to the inputs of a run.
+    pub(super) fn add_to(&self, inputs: RunInputs) -> RunInputs {
+        RunInputs {
             allows_standby_reads: self.standby_reads,
             loses_audit: self.lose_audit,
             accepted: self.accept.clone(),
-            ..arguments
+            ..inputs
         }
     }
 
@@ -392,7 +389,7 @@ pub(super) fn add_cluster_id(
         let state = target.state()?;
         let source = fact::<Source>(&state).map(|source| source.cluster_id);
         // A run that was refused has observed no source, but it has the id from the run before.
-        source.or_else(|| state.header()?.inputs.get(CLUSTER_ID).cloned())
+        source.or_else(|| RunInputs::of_run(&state).snapshot?.cluster_id)
     };
     let mut snapshot = snapshot?;
     // A repair learns the id only from the cluster that it has repaired.

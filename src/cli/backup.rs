@@ -19,9 +19,7 @@ use crate::ui;
 use baoctl_actions::action::verify_backup;
 use baoctl_actions::operation::RunKind;
 use baoctl_checks::check::{HealthCheck, SnapshotFile};
-use baoctl_checks::context::{
-    self, Context, DataOrigin, Keys, KnownBackup, RunArguments, blocking,
-};
+use baoctl_checks::context::{self, Context, DataOrigin, Keys, KnownBackup, blocking};
 use baoctl_core::event::{Event, Level};
 use baoctl_core::files::{self, SNAPSHOT_TIME, file_error};
 use baoctl_core::journal::Armed;
@@ -126,7 +124,7 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
         return Err(target.error(Exit::Preflight, why, &[next]));
     }
     let mut options = args.keys.add_to(RunOptions::default(), &target).await?;
-    options.repository = args.repository.clone().source()?;
+    options.inputs.repository = args.repository.clone().source()?;
     let mut session = RunSession::new(target, runbook, Mode::DryRun, options);
     session.replace_refused_token().await;
     let output = args.output.open_in_detail();
@@ -134,16 +132,14 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
         return Box::pin(schedule::run(&args, Schedule::OFF, session, "", &output)).await;
     }
     let target = &session.target;
-    let ctx = &Context {
+    let mut ctx = Context {
         replicas,
         kinds: Vec::new(),
         planned_origin: DataOrigin::Cluster,
-        arguments: RunArguments {
-            history,
-            ..RunArguments::default()
-        },
         ..session.create_context(output.observer())
     };
+    ctx.inputs.history = history;
+    let ctx = &ctx;
     ctx.observe_auto_seal().await;
     let health = HealthCheck {
         ctx,

@@ -7,13 +7,13 @@ use super::keys::KeysArgs;
 use super::reads::{choose_reads, keep_reads};
 use super::target::TargetArgs;
 use crate::session::{
-    Chain, ChainRun, CommandError, Exit, OpenTarget, Result, RunOptions, RunSession,
-    blocks_new_run, check_no_outage, load_runbook_of, lock_run_dir,
+    Chain, ChainRun, CommandError, Exit, OpenTarget, Result, RunSession, blocks_new_run,
+    check_no_outage, load_runbook_of, lock_run_dir,
 };
 use baoctl_actions::action::check_sealed_entries;
 use baoctl_actions::operation::RunKind;
 use baoctl_checks::check::{AddressTest, HealthCheck};
-use baoctl_checks::context::{Context, DataOrigin, RunArguments};
+use baoctl_checks::context::{Context, DataOrigin, RunInputs};
 use baoctl_checks::{check, context};
 use baoctl_core::event::{Event, Fanout, Level};
 use baoctl_core::journal::Armed;
@@ -82,22 +82,26 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     if names_run || history.waiting.is_none() {
         check_no_outage(&target)?;
     }
-    let options = RunOptions {
+    let inputs = RunInputs {
+        // `check` lacks this flag of the run that is yet to be resumed.
+        given_up_storage: chain
+            .find_unfinished()
+            .and_then(|it| it.inputs().given_up_storage),
         snapshot: add_cluster_id(snapshot, (&target, &chain)),
         repository: args.repository.source()?,
-        ..RunOptions::default()
+        ..RunInputs::default()
     };
-    let options = args.keys.add_to(options, &target).await?;
+    let options = args.keys.add_to(inputs.into(), &target).await?;
     let mut session = RunSession::new(target, runbook.clone(), Mode::DryRun, options);
     session.replace_refused_token().await;
     let mut unshown = session.create_context(Arc::new(Fanout::default()));
-    unshown.arguments.history.clone_from(&history);
+    unshown.inputs.history.clone_from(&history);
     unshown.observe_auto_seal().await;
     // The preflight checks report what cannot be read.
     if !names_run && Box::pin(check::has_moved(&unshown)).await.unwrap_or(false) {
         let output = args.output.open_in_detail();
         let mut ctx = session.create_context(output.observer());
-        ctx.arguments.history = history;
+        ctx.inputs.history = history;
         return Box::pin(check_health(
             &args.target,
             (&session.target, &chain),
@@ -106,11 +110,9 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         ))
         .await;
     }
-    let inputs = &mut session.target.inputs;
-    let arguments = args.runbook.add_to(RunArguments::read(inputs));
-    arguments.write(inputs);
+    session.options.inputs = args.runbook.add_to(session.options.inputs);
     let wanted = args.runbook.describe_cluster(&runbook);
-    Box::pin(choose_reads(&mut session.target, &chain, wanted)).await?;
+    Box::pin(choose_reads(&session.target, &chain, wanted)).await?;
     let all = StepRange::default();
     let chosen = args.runbook.choose_route(runbook, &session.target, &all);
     session.runbook = chosen.await?;
@@ -130,7 +132,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     }
     // Before a restore or a rescue no server has clients.
     let source = ctx.of_source();
-    if ctx.snapshot.is_none() && !source.running().await.is_ok_and(|it| it.is_empty()) {
+    if ctx.inputs.snapshot.is_none() && !source.running().await.is_ok_and(|it| it.is_empty()) {
         checked
             .findings
             .extend(check_addresses(&source, &chain, AddressTest::Preflight).await);
@@ -155,8 +157,8 @@ async fn check_health(
     let failed = |error| describe_error(first, error);
     let replicas = first.count_members(chain).await.map_err(failed)?.max(1);
     let opened = flags.open_with(true, blocks_new_run, Some(replicas));
-    let (mut target, chain) = opened.await?;
-    keep_reads(&mut target, &chain).await;
+    let (target, chain) = opened.await?;
+    keep_reads(&target, &chain).await;
     let ctx = &Context {
         platform: target.platform.clone(),
         replicas,

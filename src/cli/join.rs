@@ -4,9 +4,10 @@ use std::path::Path;
 
 use super::args::check_readable;
 use super::run::StartArgs;
-use crate::session::{Exit, Result, RunOptions};
+use crate::session::{Exit, Result};
 use baoctl_actions::operation::RunKind;
 use baoctl_checks::context::ClusterAddress;
+use baoctl_checks::context::RunInputs;
 
 /// Make the server of this machine a member of a cluster on other machines
 ///
@@ -43,11 +44,11 @@ pub(super) fn read_address(api: String, certificate: Option<String>) -> Result<C
 }
 
 pub(super) async fn run(args: Args) -> Result<Exit> {
-    let options = RunOptions {
+    let inputs = RunInputs {
         cluster_address: Some(read_address(args.address, args.certificate)?),
-        ..RunOptions::default()
+        ..RunInputs::default()
     };
-    args.start.on_host()?.start(RunKind::Join, options).await
+    args.start.on_host()?.start(RunKind::Join, inputs).await
 }
 
 #[cfg(test)]

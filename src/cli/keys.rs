@@ -9,10 +9,11 @@ use clap::Args;
 use secrecy::{ExposeSecret, SecretString};
 
 use super::args::absolute;
-use crate::session::{CommandError, Exit, OpenTarget, Result, RunOptions, find_request};
+use crate::session::{CommandError, Exit, OpenTarget, Result, RunOptions};
 use crate::ui::{self, Prompt};
 use baoctl_bao::{CliToken, SealStatus};
 use baoctl_checks::context::Keys;
+use baoctl_checks::context::RunInputs;
 use baoctl_platform::Platform;
 
 /// Sources of the unseal shares and a token. Without a flag they come from the release's Secret.
@@ -80,24 +81,25 @@ impl KeysArgs {
 
     /// Reads the keys, and adds them to a run's options. A file is only checked: the run reads it
     /// again when it needs the keys.
-    pub(super) async fn add_to(&self, own: RunOptions, target: &OpenTarget) -> Result<RunOptions> {
+    pub(super) async fn add_to(
+        &self,
+        mut own: RunOptions,
+        target: &OpenTarget,
+    ) -> Result<RunOptions> {
         // Such a run may need recovery keys, or new shares: the server does not say how many.
-        let recorded = || find_request(&target.state()?.header()?.inputs);
-        let status = if self.are_given() && own.request.is_none() && recorded().is_none() {
+        let recorded = || RunInputs::of_run(&target.state()?).request;
+        let status = if self.are_given() && own.inputs.request.is_none() && recorded().is_none() {
             observe_status(target.source.as_ref().unwrap_or(&target.platform).as_ref()).await
         } else {
             None
         };
         let (keys, file) = (self.read(status).await?, self.lasting_file());
-        let options = RunOptions {
-            keys: keys.filter(|_| file.is_none()),
-            keys_flag: self.flag_to_repeat(),
-            keys_file: absolute("--keys-file", file)?,
-            cli_token: CliToken::find(),
-            ..own
-        };
-        options.show_in_commands();
-        Ok(options)
+        own.keys = keys.filter(|_| file.is_none());
+        own.cli_token = CliToken::find();
+        own.inputs.keys_flag = self.flag_to_repeat().map(str::to_owned);
+        own.inputs.keys_file = absolute("--keys-file", file)?;
+        own.show_in_commands();
+        Ok(own)
     }
 
     /// Reads the keys. `status` is that of the server, if it is known.

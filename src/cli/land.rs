@@ -9,11 +9,10 @@ use super::target::DEFAULT_VOTERS;
 use serde_json::json;
 use uuid::Uuid;
 
-use crate::session::{
-    Exit, OrExit, Purpose, Result, RunCommand, RunOptions, find_request, recorded_voters,
-};
+use crate::session::{Exit, OrExit, Purpose, Result, RunCommand, recorded_voters};
 use crate::ui;
 use baoctl_checks::check::{read_live, wanted_update};
+use baoctl_checks::context::RunInputs;
 use baoctl_checks::context::{RepositorySource, Source};
 use baoctl_core::journal::{self, State};
 use baoctl_engine::fact;
@@ -97,15 +96,15 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     }
     let command = RunCommand::Land(args.watch);
     let path = absolute("--repo", Some(&args.repo))?;
-    let options = RunOptions {
+    let inputs = RunInputs {
         repository: path.map(|path| RepositorySource {
             path,
             cluster: args.cluster_dir,
             branch: None,
         }),
-        ..RunOptions::default()
+        ..RunInputs::default()
     };
-    args.run.reopen(command, options).await
+    args.run.reopen(command, inputs.into()).await
 }
 
 /// Changes the repository. Returns `None` if it has everything, and the cluster is next.
@@ -143,8 +142,8 @@ async fn land_in_git(args: &Args) -> Result<Option<Exit>> {
     let mut plan = GitPlan {
         update,
         tried: state.as_ref().and_then(fact),
-        reads: match state.as_ref().and_then(State::header) {
-            Some(header) => ConsistentReads::find(&header.inputs),
+        reads: match &state {
+            Some(state) => RunInputs::of_run(state).reads,
             // A dry run before the migration shows what that does by default.
             None => Some(ConsistentReads::default()),
         },
@@ -321,7 +320,7 @@ fn refuse_unfinished(is_update: bool) -> Result<Option<Exit>> {
 
 /// Returns what the run has changed, if it is one of `upgrade`, `migrate-seal` or `rotate-keys`.
 async fn find_update(args: &Args, state: Option<&State>) -> Result<Option<Update>> {
-    let request = state.and_then(|it| find_request(&it.header()?.inputs));
+    let request = state.and_then(|it| RunInputs::of_run(it).request);
     let Some((request, state)) = request.zip(state).filter(|_| !args.network_only) else {
         return Ok(None);
     };

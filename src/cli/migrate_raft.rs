@@ -2,8 +2,9 @@
 
 use super::args::RepositoryArgs;
 use super::run::StartArgs;
-use crate::session::{Exit, Result, RunOptions};
+use crate::session::{Exit, Result};
 use baoctl_actions::operation::RunKind;
+use baoctl_checks::context::RunInputs;
 
 /// Move a server from file storage to a Raft cluster
 ///
@@ -62,17 +63,17 @@ pub struct Args {
 }
 
 pub(super) async fn run(mut args: Args) -> Result<Exit> {
-    let options = RunOptions {
+    let inputs = RunInputs {
         repository: args.repository.source()?,
         single_backup: args.accept_single_backup,
         take_services: args.take_services,
-        ..RunOptions::default()
+        given_up_storage: args.lose_writes_of,
+        ..RunInputs::default()
     };
     let kind = args
         .source
         .as_ref()
         .map_or(RunKind::Migrate, |_| RunKind::Vault);
     args.start.target.vault = args.source;
-    args.start.arguments.given_up_storage = args.lose_writes_of;
-    args.start.start(kind, options).await
+    args.start.start(kind, inputs).await
 }

@@ -9,6 +9,7 @@ use super::run::StartArgs;
 use crate::session::{Exit, OpenTarget, OrExit, Result};
 use baoctl_actions::operation::RunKind;
 use baoctl_checks::context::Request;
+use baoctl_checks::context::RunInputs;
 use baoctl_core::files;
 use baoctl_platform::NewSeal;
 use baoctl_platform::config::SHAMIR;
@@ -96,6 +97,11 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
         Ok(Request::Seal(seal, named))
     };
     args.start
-        .start_request(RunKind::MigrateSeal, args.repository, request)
+        .start_request(
+            RunKind::MigrateSeal,
+            args.repository,
+            RunInputs::default(),
+            request,
+        )
         .await
 }

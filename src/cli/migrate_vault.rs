@@ -1,8 +1,9 @@
 //! `baoctl migrate-vault`.
 
 use super::run::StartArgs;
-use crate::session::{Exit, Result, RunOptions};
+use crate::session::{Exit, Result};
 use baoctl_actions::operation::RunKind;
+use baoctl_checks::context::RunInputs;
 
 /// Move a HashiCorp Vault to an empty release of OpenBao beside it
 ///
@@ -36,9 +37,9 @@ pub struct Args {
 
 pub(super) async fn run(mut args: Args) -> Result<Exit> {
     args.start.target.vault = Some(args.vault);
-    let options = RunOptions {
+    let inputs = RunInputs {
         take_services: args.take_services,
-        ..RunOptions::default()
+        ..RunInputs::default()
     };
-    args.start.start(RunKind::Vault, options).await
+    args.start.start(RunKind::Vault, inputs).await
 }

@@ -1,13 +1,8 @@
 //! Decides the reads of a new run: standbys forward them, unless the operator gives that up.
 
-use crate::session::{Chain, ChainRun, Exit, OpenTarget, OrExit, Result};
+use crate::session::{Chain, Exit, OpenTarget, OrExit, Result};
 use baoctl_core::model::StorageKind;
-use baoctl_platform::standbys::{CONSISTENT_READS, ConsistentReads, STANDBY_READS, forwards_reads};
-
-/// Returns the changes that a run has recorded.
-pub(super) fn find_reads(run: &ChainRun) -> Option<ConsistentReads> {
-    ConsistentReads::find(&run.state.header()?.inputs)
-}
+use baoctl_platform::standbys::{ConsistentReads, forwards_reads};
 
 /// The cluster that a new run makes.
 #[derive(Clone, Copy)]
@@ -19,26 +14,39 @@ pub(super) struct WantedCluster {
     pub(super) allows_standby_reads: bool,
 }
 
-/// Decides the changes of a new run, and adds them to its inputs.
-///
-/// A single member gets the setting too, so that it needs no restart when others join it.
+/// Decides the changes of a new run, and gives them to its platform.
 pub(super) async fn choose_reads(
-    target: &mut OpenTarget,
+    target: &OpenTarget,
     chain: &Chain,
     wanted: WantedCluster,
-) -> Result<()> {
-    target.inputs.remove(CONSISTENT_READS);
-    target.inputs.remove(STANDBY_READS);
-    if wanted.allows_standby_reads {
-        let flag = STANDBY_READS.to_owned();
-        target.inputs.insert(flag, "yes".to_owned());
+) -> Result<Option<ConsistentReads>> {
+    let reads = plan_reads(target, chain, wanted).await?;
+    give_reads(target, reads.clone());
+    Ok(reads)
+}
+
+/// Gives the platform the changes that earlier runs have made, and no new ones.
+pub(super) async fn keep_reads(target: &OpenTarget, chain: &Chain) {
+    give_reads(target, inherit_reads(target, chain).await);
+}
+
+fn give_reads(target: &OpenTarget, reads: Option<ConsistentReads>) {
+    if let Some(reads) = reads {
+        reads.give_to(target.platform.as_ref());
     }
+}
+
+/// A single member gets the setting too, so that it needs no restart when others join it.
+async fn plan_reads(
+    target: &OpenTarget,
+    chain: &Chain,
+    wanted: WantedCluster,
+) -> Result<Option<ConsistentReads>> {
     let inherited = inherit_reads(target, chain).await;
     let has_services = inherited.as_ref().is_some_and(|it| it.services.is_some());
     let is_single = wanted.members == 1 && !wanted.joins;
     if wanted.allows_standby_reads || has_services || is_single && is_on_raft(target).await {
-        record_reads(target, inherited);
-        return Ok(());
+        return Ok(inherited);
     }
     let mut reads = ConsistentReads {
         was_set: inherited.is_some(),
@@ -48,21 +56,14 @@ pub(super) async fn choose_reads(
         let planned = platform.plan_services(&mut reads).await;
         planned.or_exit(Exit::Failed, &[&target.command("status")])?;
     }
-    record_reads(target, Some(reads));
-    Ok(())
-}
-
-/// Gives the platform the changes that earlier runs have made, and no new ones.
-pub(super) async fn keep_reads(target: &mut OpenTarget, chain: &Chain) {
-    let inherited = inherit_reads(target, chain).await;
-    record_reads(target, inherited);
+    Ok(Some(reads))
 }
 
 /// Returns the changes that the release has; `None` if it lacks the setting.
 async fn inherit_reads(target: &OpenTarget, chain: &Chain) -> Option<ConsistentReads> {
     // The checks report a configuration that cannot be read.
     let was_set = forwards_reads(target.platform.as_ref()).await.ok()?;
-    let earlier = chain.list_in_force().rev().find_map(find_reads);
+    let earlier = chain.list_in_force().rev().find_map(|it| it.inputs().reads);
     was_set.then(|| ConsistentReads {
         was_set,
         is_inherited: true,
@@ -73,12 +74,4 @@ async fn inherit_reads(target: &OpenTarget, chain: &Chain) -> Option<ConsistentR
 async fn is_on_raft(target: &OpenTarget) -> bool {
     let release = target.platform.release().await;
     release.is_ok_and(|it| it.storage == StorageKind::Raft)
-}
-
-fn record_reads(target: &mut OpenTarget, reads: Option<ConsistentReads>) {
-    if let Some(reads) = reads {
-        let input = serde_json::json!(reads).to_string();
-        target.inputs.insert(CONSISTENT_READS.to_owned(), input);
-        reads.give_to(target.platform.as_ref());
-    }
 }

@@ -17,6 +17,7 @@ use crate::session::{
 use baoctl_actions::operation::{self, OldData};
 use baoctl_actions::runbook::Loaded;
 use baoctl_bao::{CliToken, Keys};
+use baoctl_checks::context::RunInputs;
 use baoctl_core::event::{Level, Observer};
 use baoctl_core::files;
 use baoctl_core::model::{Mode, StorageKind, quote};
@@ -193,14 +194,17 @@ async fn rehearse(
     let options = RunOptions {
         range,
         max_outage: args.steps.max_outage,
-        snapshot: args.snapshot.source_in(target.platform.run_dir())?,
         cli_token: keys.as_ref().and_then(|_| CliToken::find()),
         // The work directory gets no copy of the keys.
         keys: keys.filter(|_| keys_file.is_none()),
-        keys_file,
-        keys_flag: args.keys.flag_to_repeat(),
-        // The servers are the rehearsal's own.
-        lose_data: operation::of(&runbook.runbook).profile().old_data == OldData::Abandoned,
+        inputs: RunInputs {
+            snapshot: args.snapshot.source_in(target.platform.run_dir())?,
+            keys_file,
+            keys_flag: args.keys.flag_to_repeat().map(str::to_owned),
+            // The servers are the rehearsal's own.
+            lose_data: operation::of(&runbook.runbook).profile().old_data == OldData::Abandoned,
+            ..RunInputs::default()
+        },
         ..RunOptions::default()
     };
     options.show_in_commands();

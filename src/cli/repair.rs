@@ -12,8 +12,9 @@ use super::join::read_address;
 use super::keys::is_stream;
 use super::restore::check_token_file;
 use super::run::StartArgs;
-use crate::session::{Exit, Result, RunOptions};
+use crate::session::{Exit, Result};
 use baoctl_actions::operation::{RunKind, command_of};
+use baoctl_checks::context::RunInputs;
 use baoctl_storage::input::{Input, Preference};
 
 /// Repair a broken member or a lost quorum
@@ -60,19 +61,19 @@ pub struct Args {
 }
 
 pub(super) async fn run(args: Args) -> Result<Exit> {
-    let (mut start, mut options) = (args.start, RunOptions::default());
+    let (mut start, mut inputs) = (args.start, RunInputs::default());
     if let Some(api) = args.address {
         start = start.on_host()?;
-        options.cluster_address = Some(read_address(api, args.certificate)?);
+        inputs.cluster_address = Some(read_address(api, args.certificate)?);
     }
-    start.arguments.token_out = args
+    inputs.token_out = args
         .token_out
         .as_deref()
         .map(check_token_file)
         .transpose()?;
-    start.arguments.gone = args.gone;
-    start.arguments.loses_writes = args.lose_writes;
-    start.arguments.loses_entries = args.lose_entries;
+    inputs.gone = args.gone;
+    inputs.loses_writes = args.lose_writes;
+    inputs.loses_entries = args.lose_entries;
     (start.only_unseals, start.target.judges_set_back) = (args.only_unseal, true);
     let target = start
         .count_members(command_of(RunKind::Repair).name)
@@ -80,9 +81,9 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
     let backup = args
         .from_backup
         .map(|it| unpack_backup(it, target.platform.run_dir()));
-    start.arguments.backup = absolute("--from-backup", backup.transpose()?.as_deref())?;
+    inputs.backup = absolute("--from-backup", backup.transpose()?.as_deref())?;
     drop(target);
-    start.start(RunKind::Repair, options).await
+    start.start(RunKind::Repair, inputs).await
 }
 
 /// Returns the plain snapshot of `--from-backup`. Of several machines, only one has that file.

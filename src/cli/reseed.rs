@@ -4,8 +4,9 @@ use std::path::PathBuf;
 
 use super::args::absolute;
 use super::run::StartArgs;
-use crate::session::{Exit, Result, RunOptions};
+use crate::session::{Exit, Result};
 use baoctl_actions::operation::RunKind;
+use baoctl_checks::context::RunInputs;
 
 /// Replace a server with an empty Raft cluster that has new keys
 ///
@@ -31,10 +32,10 @@ pub struct Args {
 }
 
 pub(super) async fn run(args: Args) -> Result<Exit> {
-    let options = RunOptions {
+    let inputs = RunInputs {
         lose_data: args.lose_data,
         sops_file: absolute("--sops-file", args.sops_file.as_deref())?,
-        ..RunOptions::default()
+        ..RunInputs::default()
     };
-    args.start.start(RunKind::Reseed, options).await
+    args.start.start(RunKind::Reseed, inputs).await
 }

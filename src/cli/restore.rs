@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use super::input::{check_input, prepare_restore};
 use super::join::read_address;
 use super::run::StartArgs;
-use crate::session::{Exit, OpenTarget, Result, RunOptions, blocks_new_run};
+use crate::session::{Exit, OpenTarget, Result, blocks_new_run};
 use baoctl_actions::operation::{RunKind, command_of};
 use baoctl_checks::check::find_existing_data;
+use baoctl_checks::context::RunInputs;
 use baoctl_checks::context::SnapshotSource;
 use baoctl_storage::input::Preference;
 
@@ -80,23 +81,23 @@ pub struct Args {
 
 pub(super) async fn run(mut args: Args) -> Result<Exit> {
     if let [run, address] = &args.follow[..] {
-        let options = RunOptions {
+        let inputs = RunInputs {
             cluster_address: Some(read_address(address.clone(), args.certificate)?),
-            ..RunOptions::default()
+            overwrite: Some(run.clone()),
+            ..RunInputs::default()
         };
-        args.start.arguments.overwrite = Some(run.clone());
         args.start
             .count_members(command_of(RunKind::Overwrite).name)
             .await?;
-        return args.start.start(RunKind::Overwrite, options).await;
+        return args.start.start(RunKind::Overwrite, inputs).await;
     }
-    args.start.arguments.loses_writes = args.lose_writes;
-    args.start.arguments.loses_entries = args.lose_entries;
-    args.start.arguments.token_out = args
-        .token_out
-        .as_deref()
-        .map(check_token_file)
-        .transpose()?;
+    let token_out = args.token_out.as_deref().map(check_token_file);
+    let mut own = RunInputs {
+        loses_writes: args.lose_writes,
+        loses_entries: args.lose_entries,
+        token_out: token_out.transpose()?,
+        ..RunInputs::default()
+    };
     let (option, given) = match (&args.file, &args.from_directory) {
         (_, Some(directory)) => ("--from-directory", directory.as_path()),
         (file, None) => ("the snapshot", file.as_deref().unwrap_or(Path::new(""))),
@@ -105,21 +106,21 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     let preference = args
         .from_directory
         .map_or(Preference::Store, |_| Preference::DataDirectory);
-    let options = |target: &OpenTarget| {
-        let path = prepare_restore(&path, preference, target.platform.run_dir())?;
-        Ok(RunOptions {
-            snapshot: Some(SnapshotSource { path, cluster_id }),
-            ..RunOptions::default()
-        })
-    };
     let mut kind = RunKind::Restore;
     if args.overwrite && has_data(&args.start).await? {
         kind = RunKind::Overwrite;
         args.start.count_members("restore --overwrite").await?;
-        args.start.arguments.overwrite = Some("yes".to_owned());
-        args.start.arguments.gone = args.gone;
+        own.overwrite = Some("yes".to_owned());
+        own.gone = args.gone;
     }
-    Box::pin(args.start.start_with(kind, options)).await
+    let inputs = |target: &OpenTarget| {
+        let path = prepare_restore(&path, preference, target.platform.run_dir())?;
+        Ok(RunInputs {
+            snapshot: Some(SnapshotSource { path, cluster_id }),
+            ..own
+        })
+    };
+    Box::pin(args.start.start_with(kind, inputs)).await
 }
 
 /// True if a member has data, or does not say.

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use super::args::{StepArgs, absolute, find_snapshot};
 use super::run::ReopenArgs;
 use crate::session::{Exit, Result, RunCommand, RunOptions};
+use baoctl_checks::context::RunInputs;
 
 /// Continue a run that failed or was stopped
 ///
@@ -47,17 +48,20 @@ pub struct Args {
 }
 
 pub(super) async fn run(args: Args) -> Result<Exit> {
+    let inputs = RunInputs {
+        snapshot: find_snapshot(args.from_snapshot.as_deref(), None)?,
+        lose_data: args.lose_data,
+        sops_file: absolute("--sops-file", args.sops_file.as_deref())?,
+        single_backup: args.accept_single_backup,
+        ..RunInputs::default()
+    };
     let options = RunOptions {
         range: args.steps.range(),
         max_outage: args.steps.max_outage,
         no_rollback: args.steps.no_rollback,
-        snapshot: find_snapshot(args.from_snapshot.as_deref(), None)?,
-        lose_data: args.lose_data,
-        sops_file: absolute("--sops-file", args.sops_file.as_deref())?,
         no_sops_file: args.no_sops_file,
         accept_changed_runbook: args.accept_changed_runbook,
-        single_backup: args.accept_single_backup,
-        ..RunOptions::default()
+        ..inputs.into()
     };
     args.run.reopen(RunCommand::Resume, options).await
 }

@@ -90,7 +90,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
             return Exit::Usage.refuse(format!("--repo: {} is no directory", path.display()), next);
         }
         let (cluster, branch) = (args.cluster_dir, None);
-        options.repository = Some(RepositorySource {
+        options.inputs.repository = Some(RepositorySource {
             path,
             cluster,
             branch,

@@ -6,6 +6,7 @@ use super::args::{RepositoryArgs, absolute, check_readable};
 use super::run::StartArgs;
 use crate::session::{Exit, Result};
 use baoctl_actions::operation::RunKind;
+use baoctl_checks::context::RunInputs;
 use baoctl_checks::context::{KeyRequest, Request};
 use baoctl_core::model::counted;
 
@@ -67,6 +68,11 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
     };
     let request = async |_: &_| Ok(Request::Keys(keys));
     args.start
-        .start_request(RunKind::RotateKeys, args.repository, request)
+        .start_request(
+            RunKind::RotateKeys,
+            args.repository,
+            RunInputs::default(),
+            request,
+        )
         .await
 }

@@ -12,10 +12,10 @@ use super::target::{PlatformKind, TargetArgs};
 use crate::attach::Host;
 use crate::session::{
     CleanupOptions, CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunOptions,
-    RunSession, blocks_new_run, check_range, keep_target_inputs, load_runbook_of, show_error,
+    RunSession, blocks_new_run, check_range, load_runbook_of, show_error,
 };
 use baoctl_actions::operation::{RunKind, command_of};
-use baoctl_checks::context::{Request, RunArguments};
+use baoctl_checks::context::{Request, RunInputs};
 use baoctl_core::journal::State;
 use baoctl_core::model::Mode;
 use baoctl_engine::StepRange;
@@ -28,8 +28,6 @@ pub struct StartArgs {
     pub(super) target: TargetArgs,
     #[command(flatten)]
     pub(super) runbook: RunbookArgs,
-    #[arg(skip)]
-    pub(super) arguments: RunArguments,
     /// True for `repair --only-unseal`.
     #[arg(skip)]
     pub(super) only_unseals: bool,
@@ -58,8 +56,8 @@ impl StartArgs {
         Ok(self)
     }
 
-    /// Starts a run of this kind and runs it to its end. `own` has the options of the command itself.
-    pub(super) async fn start(self, kind: RunKind, own: RunOptions) -> Result<Exit> {
+    /// Starts a run of this kind and runs it to its end. `own` has the inputs of the command itself.
+    pub(super) async fn start(self, kind: RunKind, own: RunInputs) -> Result<Exit> {
         // A run is large, and so is a future that holds one.
         Box::pin(self.start_with(kind, |_| Ok(own))).await
     }
@@ -69,16 +67,17 @@ impl StartArgs {
         mut self,
         kind: RunKind,
         repository: RepositoryArgs,
+        own: RunInputs,
         request: impl AsyncFnOnce(&OpenTarget) -> Result<Request>,
     ) -> Result<Exit> {
         let target = self.count_members(command_of(kind).name).await?;
-        let options = RunOptions {
+        let own = RunInputs {
             request: Some(request(&target).await?),
             repository: repository.source()?,
-            ..RunOptions::default()
+            ..own
         };
         drop(target);
-        self.start(kind, options).await
+        self.start(kind, own).await
     }
 
     /// Gives the run as many voters as the release has members. Returns the target to observe.
@@ -107,11 +106,11 @@ impl StartArgs {
         Ok(target)
     }
 
-    /// Starts a run with options that depend on the target.
+    /// Starts a run with inputs that depend on the target.
     pub(super) async fn start_with(
         self,
         kind: RunKind,
-        own: impl FnOnce(&OpenTarget) -> Result<RunOptions>,
+        own: impl FnOnce(&OpenTarget) -> Result<RunInputs>,
     ) -> Result<Exit> {
         let command = command_of(kind);
         if let (Some(next), PlatformKind::Host) = (command.on_host, self.target.kind()) {
@@ -133,17 +132,18 @@ impl StartArgs {
         let is_repair = kind == RunKind::Repair;
         let interrupts = is_repair && chain.summarize().waiting.is_some();
         if interrupts {
-            keep_target_inputs(&mut target.inputs);
+            target.inputs.vault = None;
         }
-        let has_own_flags = self.arguments != RunArguments::default();
-        let arguments = self.runbook.add_to(self.arguments);
-        arguments.write(&mut target.inputs);
         let mut runbook = self.runbook.choose_route(runbook, &target, &range).await?;
         let mut own = own(&target)?;
-        own.range = range;
-        own.max_outage = self.steps.max_outage;
-        own.no_rollback = self.steps.no_rollback;
+        let has_own_flags = own != RunInputs::default();
         own.snapshot = add_cluster_id(own.snapshot, (&target, &chain));
+        let own = RunOptions {
+            range,
+            max_outage: self.steps.max_outage,
+            no_rollback: self.steps.no_rollback,
+            ..self.runbook.add_to(own).into()
+        };
         // The run refuses to start beside an unfinished one, whatever the answers are.
         let is_free = chain.find_unfinished().is_none();
         let need = if is_free || interrupts {
@@ -151,19 +151,18 @@ impl StartArgs {
         } else {
             KeysNeed::None
         };
-        let options = self.run.options(&target, own, need).await?;
+        let mut options = self.run.options(&target, own, need).await?;
         if is_free && self.run.may_offer() {
             let asked = ask_route(runbook, (&self.runbook, &target), &options.range, &options);
             runbook = Box::pin(asked).await?;
         }
         if !ON_RAFT.contains(&command.name) && kind != RunKind::Overwrite {
             let wanted = self.runbook.describe_cluster(&runbook);
-            Box::pin(choose_reads(&mut target, &chain, wanted)).await?;
+            options.inputs.reads = Box::pin(choose_reads(&target, &chain, wanted)).await?;
         }
         print_command();
         let is_plain = !has_own_flags && named.is_none() && options.range == StepRange::default();
-        let may_unseal =
-            is_repair && is_plain && options.cluster_address.is_none() && !self.run.output.json;
+        let may_unseal = is_repair && is_plain && !self.run.output.json;
         if !self.dry_run
             && (may_unseal || self.only_unseals)
             && let Some(exit) =

@@ -2,8 +2,9 @@
 
 use super::args::RepositoryArgs;
 use super::run::StartArgs;
-use crate::session::{Exit, Result, RunOptions};
+use crate::session::{Exit, Result};
 use baoctl_actions::operation::RunKind;
+use baoctl_checks::context::RunInputs;
 
 /// Add members to a release on Raft, up to three or five voters
 ///
@@ -26,9 +27,9 @@ pub struct Args {
 }
 
 pub(super) async fn run(args: Args) -> Result<Exit> {
-    let options = RunOptions {
+    let inputs = RunInputs {
         repository: args.repository.source()?,
-        ..RunOptions::default()
+        ..RunInputs::default()
     };
-    args.start.start(RunKind::Scale, options).await
+    args.start.start(RunKind::Scale, inputs).await
 }

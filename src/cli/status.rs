@@ -16,6 +16,7 @@ use crate::session::{
 use crate::ui;
 use baoctl_actions::action::STOP_OTHER_CLUSTER;
 use baoctl_actions::runbook::Loaded;
+use baoctl_checks::context::RunInputs;
 use baoctl_checks::context::{
     Diagnosis, NO_FILE_STORAGE, Remedy, SealedSource, Source, Survey, VolumeStores, check_facts,
     diagnose, is_set_back, lacks_file_storage,
@@ -441,7 +442,7 @@ async fn print_json(target: &OpenTarget, status: &Status) {
             "runbook": header.runbook.name,
             "command": baoctl_actions::operation::of_run(state).profile().command.name,
             "arguments": super::hosts::list_arguments(state),
-            "operation": header.inputs.get(crate::session::OPERATION),
+            "operation": RunInputs::read(&header.inputs).operation,
             "finished": state.ended_at().is_some(),
             "ended_at": state.ended_at(),
             "rolling_back": state.is_rolling_back(),

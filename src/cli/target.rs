@@ -10,14 +10,15 @@ use std::sync::{Arc, Once};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 
-use super::reads::find_reads;
+use crate::session::ChainRun;
 use crate::session::{
-    Chain, Choice, CommandError, DRIVER, Exit, Inputs, OpenTarget, OrExit, Result, TargetFlags,
-    VAULT, blocks_new_run, join_flags,
+    Chain, Choice, CommandError, Exit, OpenTarget, OrExit, Result, TargetFlags, blocks_new_run,
+    join_flags,
 };
 use baoctl_actions::operation::RunKind;
 use baoctl_actions::runbook::Loaded;
 use baoctl_checks::context::LeftBehind;
+use baoctl_checks::context::RunInputs;
 use baoctl_core::files::FileError;
 use baoctl_core::journal::State;
 use baoctl_core::model::quote;
@@ -192,7 +193,7 @@ impl TargetArgs {
     ) -> Result<(OpenTarget, Chain)> {
         let (target, chain) = self.open_with(observe_only, wanted, None).await?;
         let run = chain.selected().or_else(|| chain.find_current());
-        if let Some(reads) = run.and_then(find_reads) {
+        if let Some(reads) = run.and_then(|it| it.inputs().reads) {
             reads.give_to(target.platform.as_ref());
         }
         if let Some(run) = run {
@@ -297,9 +298,8 @@ impl TargetArgs {
         // A run from another machine can be taken over without its flags.
         let run = chain.selected().or_else(|| chain.find_current());
         let run = run.filter(|it| wanted(&it.state));
-        let header = run.and_then(|it| it.state.header());
-        let mut inputs = header.map_or_else(Inputs::new, |header| header.inputs.clone());
-        let options = self.cluster_options(&mut inputs, observe_only, voters)?;
+        let mut inputs = self.list_inputs(run.map_or_default(ChainRun::inputs));
+        let options = self.cluster_options(&inputs, observe_only, voters)?;
         let platform = KubernetesPlatform::find(cluster, options).await;
         let platform = Arc::new(platform.map_err(|error| {
             let context = quote(context);
@@ -316,10 +316,9 @@ impl TargetArgs {
         })?);
         let driver = platform.driver();
         self.check_driver(driver)?;
-        inputs.insert(DRIVER.to_owned(), driver.name().to_owned());
-        inputs.extend(self.vault.clone().map(|vault| (VAULT.to_owned(), vault)));
+        inputs.driver = Some(driver.name().to_owned());
         let mut source: Option<Arc<dyn Platform>> = None;
-        if let Some(vault) = inputs.get(VAULT) {
+        if let Some(vault) = &inputs.vault {
             // A platform is large, and so is a future that holds some.
             let found = Box::pin(platform.find_source(vault)).await;
             let next = vec!["the same command with --vault RELEASE".to_owned()];
@@ -338,44 +337,46 @@ impl TargetArgs {
         Ok((target, chain))
     }
 
-    /// Returns the options of the platform, and adds the given flags to the inputs of the run.
-    ///
-    /// Omitted flags are as they were when the run started.
+    /// Returns the inputs that open a release. Omitted flags are as they were when the run started.
+    fn list_inputs(&self, recorded: RunInputs) -> RunInputs {
+        // A later command may run in another directory.
+        let path = |path: &Path| std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+        let chart = self.chart.as_ref().map(|chart| match Path::new(chart) {
+            directory if directory.is_dir() => path(directory).display().to_string(),
+            _ => chart.clone(),
+        });
+        let driver = self.driver.map(|it| it.name().to_owned());
+        RunInputs {
+            driver: driver.or(recorded.driver),
+            force_conflicts: self.force_conflicts || recorded.force_conflicts,
+            chart: chart.or(recorded.chart),
+            values: self.values.as_deref().map(path).or(recorded.values),
+            unseal_secret: self.unseal_secret.clone().or(recorded.unseal_secret),
+            helper_image: self.helper_image.clone().or(recorded.helper_image),
+            vault: self.vault.clone().or(recorded.vault),
+            ..RunInputs::default()
+        }
+    }
+
     fn cluster_options(
         &self,
-        inputs: &mut Inputs,
+        inputs: &RunInputs,
         observe_only: bool,
         voters: Option<u32>,
     ) -> Result<baoctl_kubernetes::Options> {
-        let mut keep = |name: &str, given: Option<String>| {
-            inputs.extend(given.map(|given| (name.to_owned(), given)));
-            inputs.get(name).cloned()
-        };
-        // A later command may run in another directory.
-        let path = |path: &Path| {
-            let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-            absolute.display().to_string()
-        };
-        let chart = self.chart.as_ref().map(|chart| match Path::new(chart) {
-            directory if directory.is_dir() => path(directory),
-            _ => chart.clone(),
-        });
-        let driver = keep(DRIVER, self.driver.map(|it| it.name().to_owned()));
         let why = "the journal names a driver that this version of baoctl does not have";
-        let named = |it: String| DriverKind::named(&it).ok_or(why).or_exit(Exit::Usage, &[]);
-        let driver = driver.map(named).transpose()?;
-        let forced = self.force_conflicts.then(|| "true".to_owned());
+        let named = |it: &str| DriverKind::named(it).ok_or(why).or_exit(Exit::Usage, &[]);
+        let secret = inputs.unseal_secret.as_deref();
         Ok(baoctl_kubernetes::Options {
             kubeconfig: self.kubeconfig.clone(),
             namespace: self.namespace.clone().unwrap_or_default(),
             release: self.release_name().to_owned(),
-            driver,
-            force_conflicts: keep("force-conflicts", forced).is_some(),
-            chart: keep("chart", chart),
-            values: keep("values", self.values.as_deref().map(path)).map(PathBuf::from),
-            unseal_secret: keep("unseal-secret", self.unseal_secret.clone())
-                .unwrap_or_else(|| DEFAULT_UNSEAL_SECRET.to_owned()),
-            helper_image: keep("helper-image", self.helper_image.clone()),
+            driver: inputs.driver.as_deref().map(named).transpose()?,
+            force_conflicts: inputs.force_conflicts,
+            chart: inputs.chart.clone(),
+            values: inputs.values.clone(),
+            unseal_secret: secret.unwrap_or(DEFAULT_UNSEAL_SECRET).to_owned(),
+            helper_image: inputs.helper_image.clone(),
             run_dir: self.run_dir()?,
             members: voters.unwrap_or(DEFAULT_VOTERS),
             observe_only,

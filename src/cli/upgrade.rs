@@ -5,6 +5,7 @@ use super::run::StartArgs;
 use crate::session::{Exit, Result};
 use baoctl_actions::operation::RunKind;
 use baoctl_checks::context::Request;
+use baoctl_checks::context::RunInputs;
 
 /// Upgrade a cluster on Raft, one member at a time
 ///
@@ -48,10 +49,13 @@ fn parse_image(given: &str) -> std::result::Result<String, &'static str> {
     given.ok_or("write an image with its tag, for example openbao/openbao-ubi:VERSION")
 }
 
-pub(super) async fn run(mut args: Args) -> Result<Exit> {
-    args.start.arguments.image = args.image;
+pub(super) async fn run(args: Args) -> Result<Exit> {
+    let inputs = RunInputs {
+        image: args.image,
+        ..RunInputs::default()
+    };
     let request = async |_: &_| Ok(Request::Version(args.to));
     args.start
-        .start_request(RunKind::Upgrade, args.repository, request)
+        .start_request(RunKind::Upgrade, args.repository, inputs, request)
         .await
 }

@@ -130,7 +130,7 @@ fn return_repository(plan: &ExecutionPlan) -> ClosingAction {
     let may_be_merged = move |ctx: &Context| {
         let is_reached = |(step, index): &(String, usize)| ctx.state.action(step, *index).is_some();
         let has_committed = ctx.state.count_intents("write-repository") > 0;
-        ctx.repository.is_some() && (has_committed || last.as_ref().is_some_and(is_reached))
+        ctx.inputs.repository.is_some() && (has_committed || last.as_ref().is_some_and(is_reached))
     };
     let condition = "--repo names a checkout that may have the run's change";
     due_if(

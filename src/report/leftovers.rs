@@ -10,7 +10,7 @@ use baoctl_actions::action::{IN_REPOSITORY, OUTPUT_DIRECTORY, RETURN_POINT, RETU
 use baoctl_actions::operation;
 use baoctl_actions::runbook::{Loaded, ManualStep, Step};
 use baoctl_checks::context::{
-    BackupJobs, FollowedSchedule, KeptSnapshot, LostData, RunArguments, Source, StoppedCluster,
+    BackupJobs, FollowedSchedule, KeptSnapshot, LostData, RunInputs, Source, StoppedCluster,
     SuspendedReconcilers, SyncedClients, TestedAddresses, UnkeptRevision, VerifiedBackups,
     VerifiedKeys, fact,
 };
@@ -91,7 +91,7 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
         leftovers.splice(..0, verified.tasks);
     }
     let is_unaudited = fact::<Source>(state).is_some_and(|it| it.without_audit);
-    if is_unaudited && RunArguments::of_run(state).loses_audit && !state.is_rolling_back() {
+    if is_unaudited && RunInputs::of_run(state).loses_audit && !state.is_rolling_back() {
         let task = "nothing is audited any more: add an `audit` stanza, and restart each member";
         leftovers.insert(0, format!("{TASK}{task}"));
     }

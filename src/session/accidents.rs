@@ -7,8 +7,8 @@ use super::next_command::continue_command;
 use super::{Chain, ChainRun, OpenTarget, RunOptions, RunSession};
 use baoctl_checks::check;
 use baoctl_checks::context::{
-    Achievement, Context, Cure, Keys, Problem, Request, Result, RunArguments, Survey, diagnose,
-    fact, is_set_back, read_keys_file,
+    Achievement, Context, Cure, Keys, Problem, Request, Result, Survey, diagnose, fact,
+    is_set_back, read_keys_file,
 };
 use baoctl_core::event::Fanout;
 use baoctl_core::model::{Failure, StorageKind};
@@ -21,7 +21,7 @@ impl OpenTarget {
     pub(crate) fn survey(&self, chain: &Chain, options: &RunOptions) -> Context {
         let mut ctx = self.observe(options);
         (ctx.platform, ctx.source) = (self.platform.clone(), None);
-        ctx.arguments.history = chain.summarize();
+        ctx.inputs.history = chain.summarize();
         ctx
     }
 
@@ -48,10 +48,7 @@ impl OpenTarget {
 impl RunSession {
     /// Gives a new repair what the other runs know.
     pub(super) async fn add_history(&mut self) {
-        let (mut arguments, mut history) = (
-            RunArguments::read(&self.target.inputs),
-            self.chain.summarize(),
-        );
+        let mut history = self.chain.summarize();
         if let Some(waiting) = &mut history.waiting
             && let Some(run) = self.chain.find(waiting.id)
             && let Some(Request::Keys(request)) = run.request()
@@ -63,8 +60,7 @@ impl RunSession {
                     && check::are_shares_in_force(&ctx, &new).await;
             waiting.new_shares = are_in_force.then_some(request.out);
         }
-        arguments.history = history;
-        arguments.write(&mut self.target.inputs);
+        self.options.inputs.history = history;
     }
 
     /// Adds the way to a new token to the next commands of a repair whose token is refused.
@@ -112,7 +108,7 @@ impl RunSession {
         };
         let situation = diagnose(&survey, &[]);
         // The run itself starts and unseals members, and one without a request adds empty ones.
-        let has_request = self.options.request.is_some();
+        let has_request = self.options.inputs.request.is_some();
         let is_lasting = |problem: &Problem| {
             matches!(problem.cure(), Cure::Rejoin | Cure::GiveUp)
                 || has_request && *problem == Problem::Empty

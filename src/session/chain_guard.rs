@@ -2,7 +2,7 @@
 
 use super::chain::{Chain, RefusedCommand, RollbackObstacle};
 use super::next_command::continue_command;
-use super::{Exit, Inputs, OpenTarget, Result, RunCommand, RunOptions};
+use super::{Exit, OpenTarget, Result, RunCommand, RunOptions};
 use baoctl_actions::operation::Profile;
 use baoctl_checks::check;
 use baoctl_checks::context::SnapshotSource;
@@ -17,7 +17,7 @@ pub(super) async fn check_new_run(
     options: &RunOptions,
 ) -> Result<()> {
     if profile.replaces_data() {
-        check_not_migrated(target, chain, options.snapshot.as_ref()).await?;
+        check_not_migrated(target, chain, options.inputs.snapshot.as_ref()).await?;
     } else if !profile.keeps_release() {
         check_has_landed(target, chain, options).await?;
     }
@@ -154,9 +154,9 @@ async fn check_has_landed(target: &OpenTarget, chain: &Chain, options: &RunOptio
          it, you can also resume that yourself: {}",
         waiting.command
     );
-    let repository = last.input(super::inputs::REPOSITORY);
-    let land = format!("land --repo {}", quote(repository.map_or("DIR", |it| it)));
-    let land = continue_command(&land, &options.inputs(&Inputs::new()));
+    let repository = last.inputs().repository.map_or("DIR".into(), |it| it.path);
+    let land = format!("land --repo {}", quote(&repository.to_string_lossy()));
+    let land = continue_command(&land, &options.inputs);
     Err(target.error(Exit::Preflight, why, &[&land, "history"]))
 }
 

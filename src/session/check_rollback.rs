@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use super::{ChainRun, OpenTarget, Result, RunIo, RunOptions, RunSession, load_recorded};
 use crate::rollback::{Rollback, RollbackVerdict};
-use baoctl_checks::context::RunArguments;
 use baoctl_core::event::{AutoApprove, Fanout};
 use baoctl_core::model::Mode;
 use baoctl_engine::Interrupt;
@@ -38,7 +37,6 @@ impl ChainRun {
                 interrupt: Interrupt::default(),
             },
         );
-        engine.ctx.arguments = RunArguments::of_run(&self.state);
         engine.ctx.state = Arc::new(self.state.clone());
         Ok(Box::pin(Rollback::of(&engine).check()).await)
     }

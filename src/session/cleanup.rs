@@ -1,7 +1,6 @@
 //! Fits the cleanup of a run to the other runs of its chain.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -9,7 +8,6 @@ use itertools::Itertools;
 use uuid::Uuid;
 
 use super::chain::ChainRun;
-use super::inputs::KEYS_FILE;
 use super::{RunCommand, RunSession};
 use crate::plan::{self, CleanupScope, RunSecrets};
 use baoctl_actions::action::cleanup::{KeepLastCopies, KeepSnapshot, RemoveEarlierCopies, RunFate};
@@ -46,11 +44,11 @@ impl RunSession {
     /// Lets the cleanup of an earlier run find keys where the later ones did.
     pub(super) fn use_later_keys(&mut self, has_own_file: bool) {
         if let Some(request) = self.find_later_keys().and_then(ChainRun::request) {
-            self.options.request = Some(request);
+            self.options.inputs.request = Some(request);
         }
         let last = self.list_later().next_back().filter(|_| !has_own_file);
-        if let Some(file) = last.map(|it| it.input(KEYS_FILE).map(PathBuf::from)) {
-            self.options.keys_file = file;
+        if let Some(file) = last.map(|it| it.inputs().keys_file) {
+            self.options.inputs.keys_file = file;
         }
     }
 

@@ -2,15 +2,15 @@
 
 use itertools::Itertools;
 
-use super::inputs::{FROM_SNAPSHOT, KEYS_FILE, KEYS_ONCE, LOSE_DATA, SOPS_FILE};
 use super::next_command::{
     continue_command, replace_runbook, start_command, trial_command, with_other_keys,
 };
 use super::serving::{blocks_new_run, describe_changes};
-use super::{Exit, Inputs, RunCommand, RunSession, join_flags};
+use super::{Exit, RunCommand, RunSession, join_flags};
 use crate::rollback::Rollback;
 use baoctl_actions::action::has_property;
 use baoctl_actions::operation::{RunKind, command_of, faster_runbook};
+use baoctl_checks::context::RunInputs;
 use baoctl_checks::context::{self, Remedy};
 use baoctl_checks::contract::Property;
 use baoctl_core::event::Confirmation;
@@ -72,8 +72,9 @@ fn next_commands(
     let on_run = |words: &str| command(&continue_command(words, &unrecorded));
     let in_outage = state.is_some_and(State::is_in_outage);
     let is_rolling_back = state.is_some_and(|state| state.phase() == Phase::RollingBack);
-    let repeat = |change: fn(&Inputs) -> Inputs| command(&retry_command(session, state, change));
-    let (again, other_keys) = (repeat(Inputs::clone), repeat(with_other_keys));
+    let repeat =
+        |change: fn(&RunInputs) -> RunInputs| command(&retry_command(session, state, change));
+    let (again, other_keys) = (repeat(RunInputs::clone), repeat(with_other_keys));
     // Once clients are down, the next process must not stop early.
     let until = session.options.range.until.clone();
     let until = until.filter(|_| !in_outage && !is_rolling_back);
@@ -169,12 +170,12 @@ fn next_commands(
 
 /// Returns the commands for data that a reseed would abandon: give it up, or migrate it.
 fn lose_or_migrate_commands(session: &RunSession, state: Option<&State>) -> Vec<String> {
-    let lose = retry_command(session, state, |inputs| {
-        let lose_data = (LOSE_DATA.to_owned(), String::new());
-        inputs.clone().into_iter().chain([lose_data]).collect()
+    let lose = retry_command(session, state, |inputs| RunInputs {
+        lose_data: true,
+        ..inputs.clone()
     });
     let mut kept = session.current_inputs(state);
-    kept.retain(|name, _| name != LOSE_DATA && name != SOPS_FILE);
+    (kept.lose_data, kept.sops_file) = (false, None);
     let migrate = replace_runbook(&session.runbook, command_of(RunKind::Migrate).runbook);
     let migrate = migrate.map(|runbook| start_command(&runbook, &kept));
     let commands = itertools::chain([lose], migrate);
@@ -192,7 +193,7 @@ fn start_again(session: &RunSession, state: Option<&State>, remedy: &Remedy) -> 
 fn retry_command(
     session: &RunSession,
     state: Option<&State>,
-    change: fn(&Inputs) -> Inputs,
+    change: fn(&RunInputs) -> RunInputs,
 ) -> String {
     let unrecorded = change(&session.unrecorded_inputs(state));
     let start = start_command(&session.runbook, &change(&session.current_inputs(state)));
@@ -220,7 +221,11 @@ fn limit_flag(session: &RunSession, state: Option<&State>) -> String {
 }
 
 /// Returns the commands after an outage that was too long.
-fn restart_commands(session: &RunSession, inputs: &Inputs, state: Option<&State>) -> Vec<String> {
+fn restart_commands(
+    session: &RunSession,
+    inputs: &RunInputs,
+    state: Option<&State>,
+) -> Vec<String> {
     let (target, runbook) = (&session.target, &session.runbook);
     let start = target.command(&start_command(runbook, inputs));
     let mut next = vec![
@@ -307,9 +312,9 @@ fn cure_commands(session: &RunSession, state: Option<&State>, remedy: &Remedy) -
 }
 
 /// Returns the command that repeats the checks alone.
-fn check_command(session: &RunSession, inputs: &Inputs) -> String {
-    let has_snapshot = inputs.contains_key(FROM_SNAPSHOT);
-    let has_keys = inputs.contains_key(KEYS_FILE) || inputs.contains_key(KEYS_ONCE);
+fn check_command(session: &RunSession, inputs: &RunInputs) -> String {
+    let has_snapshot = inputs.snapshot.is_some();
+    let has_keys = inputs.keys_file.is_some() || inputs.keys_flag.is_some();
     let inputs = if has_snapshot && !has_keys {
         &with_other_keys(inputs)
     } else {

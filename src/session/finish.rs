@@ -116,7 +116,7 @@ impl RunSession {
     fn describe_chain(&self) -> Option<String> {
         match self.command {
             RunCommand::Resume => {
-                let said = self.target.inputs.get(baoctl_engine::EARLIER_ROLLBACKS);
+                let said = self.options.inputs.earlier_rollbacks.as_ref();
                 said.filter(|_| !self.is_resumed).cloned()
             }
             RunCommand::CleanUp { .. } => self.describe_cleanup_of_chain(),

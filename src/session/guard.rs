@@ -9,14 +9,12 @@ use super::runbook::load_recorded;
 use super::{CommandError, Exit, OpenTarget, Result, RunCommand, RunOptions};
 use baoctl_actions::operation::{self, OldData};
 use baoctl_actions::runbook::Loaded;
+use baoctl_checks::context::RunInputs;
 use baoctl_core::files::file_error;
 use baoctl_core::journal::{self, Header, State};
 use baoctl_core::model::{Impact, Target, quote};
 use baoctl_engine::{ExecutionPlan, StepRange};
 use baoctl_kubernetes::DriverKind;
-
-/// Input that names the driver of a run on Kubernetes.
-pub const DRIVER: &str = "driver";
 
 /// Refuses steps that the runbook does not have, or that the run cannot start with.
 pub fn check_range(runbook: &Loaded, range: &StepRange, state: Option<&State>) -> Result<()> {
@@ -72,7 +70,7 @@ pub(super) fn check_max_outage(
 
 /// Refuses flags of `reseed` for a run that keeps the data.
 pub(super) fn check_reseed_flags(runbook: &Loaded, options: &RunOptions) -> Result<()> {
-    let given = options.lose_data || options.sops_file.is_some();
+    let given = options.inputs.lose_data || options.inputs.sops_file.is_some();
     if !given || operation::of(&runbook.runbook).profile().old_data == OldData::Abandoned {
         return Ok(());
     }
@@ -101,11 +99,14 @@ pub(super) fn check_target(
         );
         return Err(target.error(Exit::Preflight, why, &["status"]));
     }
-    let driver = |inputs: &super::Inputs| {
-        let name = inputs.get(DRIVER).cloned();
+    let driver = |inputs: &RunInputs| {
+        let name = inputs.driver.clone();
         name.unwrap_or_else(|| DriverKind::Helm.name().to_owned())
     };
-    let (started, now) = (driver(&header.inputs), driver(&target.inputs));
+    let (started, now) = (
+        driver(&RunInputs::read(&header.inputs)),
+        driver(&target.inputs),
+    );
     let uses_driver = state.ended_at().is_none() || *command != RunCommand::Resume;
     if target.kubernetes.is_some() && uses_driver && started != now {
         let why = format!("the run was started with --driver {started}, not with --driver {now}");
@@ -264,8 +265,7 @@ pub(crate) fn check_command(
         }
         (RunCommand::Resume | RunCommand::RollBack(_), Some(_)) if rolling_back => {
             let runbook = state.runbook().map(load_recorded).transpose()?;
-            let again = runbook.zip(state.header());
-            let again = again.map(|(runbook, header)| start_command(&runbook, &header.inputs));
+            let again = runbook.map(|it| start_command(&it, &RunInputs::of_run(state)));
             let next = [again.as_deref().unwrap_or("migrate-raft"), "history"];
             let why = "this run has ended with a rollback: start a new one, or name an earlier run";
             Err(target.error(Exit::Preflight, why, &next))

@@ -38,15 +38,16 @@ impl Observer for WholeCommands {
 impl RunOptions {
     /// Lets the commands that this process prints name the same keys and repository.
     pub(crate) fn show_in_commands(&self) {
+        let inputs = &self.inputs;
         let path = |it: &std::path::PathBuf| it.display().to_string();
-        let mut file = self.keys_file.as_ref().map(path);
-        if self.lose_data || matches!(self.request, Some(Request::Keys(_))) {
+        let mut file = inputs.keys_file.as_ref().map(path);
+        if inputs.lose_data || matches!(inputs.request, Some(Request::Keys(_))) {
             // The run retires the shares in that file.
             file = file.map(|_| "FILE".to_owned());
         }
-        let (mut current, git) = (Invocation::current(), self.repository.as_ref());
-        current.are_keys_recorded = self.keys_flag.is_none();
-        current.keys = match self.keys_flag {
+        let (mut current, git) = (Invocation::current(), inputs.repository.as_ref());
+        current.are_keys_recorded = inputs.keys_flag.is_none();
+        current.keys = match &inputs.keys_flag {
             Some(flag) => format!(" {flag}"),
             None => join_flags([("keys-file", file)]),
         };

@@ -38,7 +38,7 @@ impl RunSession {
         });
         engine.ctx.keep_writes(seal);
         // A machine that has joined only leaves the cluster. The first one keeps the writes.
-        if engine.ctx.cluster_address.is_some() {
+        if engine.ctx.inputs.cluster_address.is_some() {
             return Rollback::of(engine).run(options).await;
         }
         let keep = self.chain.keep.clone().unwrap_or_default();

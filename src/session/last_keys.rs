@@ -3,13 +3,14 @@
 //! A process that fails prints its flags in `next:`. One that is killed prints nothing, and
 //! `status` offers a plain `resume` or `rollback`, which must continue with the same keys.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::inputs::{KEYS_FILE, KEYS_ONCE};
-use super::{Inputs, RunOptions};
+use super::RunOptions;
+use baoctl_checks::context::RunInputs;
 use baoctl_core::files;
 use baoctl_core::journal::{Header, State};
 
@@ -17,7 +18,7 @@ use baoctl_core::journal::{Header, State};
 #[derive(Serialize, Deserialize)]
 struct LastKeys {
     run: Uuid,
-    inputs: Inputs,
+    inputs: BTreeMap<String, String>,
 }
 
 fn path_of(journal: &Path) -> PathBuf {
@@ -25,10 +26,10 @@ fn path_of(journal: &Path) -> PathBuf {
 }
 
 /// Returns the input that gave keys to the last process, until the run has ended.
-pub(super) fn find(journal: &Path, state: &State) -> Option<Inputs> {
+pub(super) fn find(journal: &Path, state: &State) -> Option<RunInputs> {
     let header = state.header().filter(|_| state.ended_at().is_none())?;
     let last: LastKeys = serde_json::from_slice(&std::fs::read(path_of(journal)).ok()?).ok()?;
-    (last.run == header.run).then_some(last.inputs)
+    (last.run == header.run).then(|| RunInputs::read(&last.inputs))
 }
 
 /// Records the keys that this process was given, or takes the file of the last one.
@@ -38,11 +39,15 @@ pub(super) fn share(
     options: &mut RunOptions,
     is_dry_run: bool,
 ) {
-    let mut inputs = options.inputs(&Inputs::new());
-    inputs.retain(|name, _| name == KEYS_FILE || name == KEYS_ONCE);
+    let inputs = RunInputs {
+        keys_file: options.inputs.keys_file.clone(),
+        keys_flag: options.inputs.keys_flag.clone(),
+        ..RunInputs::default()
+    }
+    .write();
     if inputs.is_empty() {
         match find(journal, state) {
-            Some(last) => options.keys_file = last.get(KEYS_FILE).map(PathBuf::from),
+            Some(last) => options.inputs.keys_file = last.keys_file,
             None if !is_dry_run => forget(journal),
             None => {}
         }

@@ -33,19 +33,15 @@ pub(crate) use cleanup::CleanupOptions;
 pub use error::{CommandError, Exit, OrExit, Result};
 pub use finish::describe_max_outage;
 pub(crate) use finish::show_error;
-pub use guard::{DRIVER, check_no_outage, check_range, check_unlocked};
 pub(crate) use guard::{check_command, lock_run_dir};
-pub use inputs::{CLUSTER_ID, VAULT};
-pub(crate) use inputs::{OPERATION, find_request};
+pub use guard::{check_no_outage, check_range, check_unlocked};
 pub use members::{MemberStatus, STOPPED, contradict_journal, find_leader, observe_members};
 pub(crate) use members::{
     describe_cut_off, describe_service, find_serving, has_leader_elsewhere, observe_closed_services,
 };
-pub(crate) use next_command::keep_target_inputs;
-pub use next_command::keys_flag;
 pub use rehearsal::{KEEP, show_action};
 pub use run::{RunCommand, RunIo, RunOptions, RunSession};
 pub use runbook::{load as load_runbook, load_recorded, load_runbook_of, recorded_voters};
 pub use serving::{blocks_new_run, describe_changes};
 pub use signals::stop_on_signal;
-pub use target::{Inputs, JOURNAL, OpenTarget, TargetFlags, copied_state, join_flags};
+pub use target::{JOURNAL, OpenTarget, TargetFlags, copied_state, join_flags};

@@ -1,6 +1,5 @@
 //! A run of a runbook on a target: its options, journal and engine.
 
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -9,13 +8,11 @@ use uuid::Uuid;
 
 use super::cluster_lock::ClusterLock;
 use super::hints::WholeCommands;
-use super::{Chain, CleanupOptions, OPERATION, OpenTarget};
+use super::{Chain, CleanupOptions, OpenTarget};
 use crate::rollback::ClusterSafeguards;
 use baoctl_actions::operation;
 use baoctl_actions::runbook::Loaded;
-use baoctl_checks::context::{
-    ClusterAddress, Context, Keys, Marker, RepositorySource, RunArguments, SnapshotSource,
-};
+use baoctl_checks::context::{Context, Keys, Marker, RunInputs};
 use baoctl_core::event::{Fanout, Observer, Operator};
 use baoctl_core::journal::{self, Header, Journal, Record, RunbookText, State};
 use baoctl_core::model::{Mode, RemoteCaller};
@@ -28,36 +25,18 @@ use baoctl_engine::{
 #[derive(Debug, Clone, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of its own")]
 pub struct RunOptions {
+    /// The options that the journal records, and that actions see.
+    pub inputs: RunInputs,
     /// Steps to run.
     pub range: StepRange,
     /// The longest outage that the operator accepts.
     pub max_outage: Option<Duration>,
     /// True if a failure in the outage stops a run without a terminal, instead of rolling it back.
     pub no_rollback: bool,
-    /// File with the unseal keys and a token.
-    pub keys_file: Option<PathBuf>,
     /// Keys that only this process has, used instead of a file or the release's Secret.
     pub keys: Option<Keys>,
-    /// The flag that gives such keys again, for example `--ask-keys`.
-    pub keys_flag: Option<&'static str>,
     /// The token of the operator's shell, for keys that have none.
     pub cli_token: Option<baoctl_bao::CliToken>,
-    /// Snapshot to restore instead of a server's data.
-    pub snapshot: Option<SnapshotSource>,
-    /// The cluster that the server joins.
-    pub cluster_address: Option<ClusterAddress>,
-    /// True if the operator accepts the loss of the source's data.
-    pub lose_data: bool,
-    /// True if the backup of the run may be the only one.
-    pub single_backup: bool,
-    /// True if the Services of the Vault lead to the new cluster afterwards.
-    pub take_services: bool,
-    /// File that gets the new keys, encrypted by `sops`.
-    pub sops_file: Option<PathBuf>,
-    /// Git repository that gets the change of the release.
-    pub repository: Option<RepositorySource>,
-    /// The arguments of a command that changes a cluster on Raft.
-    pub request: Option<baoctl_checks::context::Request>,
     /// Continue without the `sops` file that the run was started with.
     pub no_sops_file: bool,
     /// Continue with a runbook that was edited after the run started.
@@ -138,7 +117,8 @@ pub struct RunSession {
 
 impl RunSession {
     /// Creates a new run that has no journal yet.
-    pub fn new(target: OpenTarget, runbook: Loaded, mode: Mode, options: RunOptions) -> Self {
+    pub fn new(target: OpenTarget, runbook: Loaded, mode: Mode, mut options: RunOptions) -> Self {
+        options.inputs = target.inputs.clone().or(options.inputs);
         Self {
             target,
             runbook,
@@ -159,9 +139,13 @@ impl RunSession {
     /// Creates the journal. From now on the run may act.
     pub fn create_journal(&mut self) -> journal::Result<()> {
         let platform = &self.target.platform;
-        let mut inputs = self.options.inputs(&self.target.inputs);
-        let operation = RemoteCaller::find().and_then(|it| it.operation);
-        inputs.extend(operation.map(|it| (OPERATION.to_owned(), it)));
+        let inputs = &mut self.options.inputs;
+        inputs.operation = RemoteCaller::find().and_then(|it| it.operation);
+        inputs.refused_token = self
+            .options
+            .cli_token
+            .as_ref()
+            .and_then(|it| it.replaces.clone());
         let header = Header {
             format: journal::FORMAT,
             baoctl: crate::VERSION.to_owned(),
@@ -170,7 +154,7 @@ impl RunSession {
             runbook: RunbookText::from(&self.runbook),
             target: platform.target(),
             server: platform.address(),
-            inputs,
+            inputs: inputs.write(),
             max_outage_ms: self.options.max_outage.map(journal::millis),
         };
         let path = &self.target.journal;
@@ -225,23 +209,15 @@ impl RunSession {
         let (options, platform) = (&self.options, self.target.platform.clone());
         let observer = Arc::new(WholeCommands(observer, self.target.flags.clone()));
         let ctx = Context {
-            keys_file: self.target.find_keys_file(options),
+            inputs: RunInputs {
+                keys_file: self.target.find_keys_file(options),
+                ..options.inputs.clone()
+            },
             keys_given: options.keys.clone(),
             cli_token: options.cli_token.clone(),
-            snapshot: options.snapshot.clone(),
-            cluster_address: options.cluster_address.clone(),
-            lose_data: options.lose_data,
-            single_backup: options.single_backup,
-            take_services: options.take_services,
-            sops_file: options.sops_file.clone(),
-            repository: options.repository.clone(),
-            request: options.request.clone(),
             directory: self.runbook.directory(),
             marker: self.marker(),
-            arguments: match self.state() {
-                Some(state) => RunArguments::of_run(&state),
-                None => RunArguments::read(&self.target.inputs),
-            },
+
             source: self.target.source.clone(),
             ..Context::new(platform, observer, self.run, self.count_voters())
         };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::chain::{Chain, ChainRun, Choice, PARENT, Purpose};
+use super::chain::{Chain, ChainRun, Choice, Purpose};
 use super::chain_guard::{
     check_is_current, check_new_run, check_others_have_ended, check_selected,
 };
@@ -24,7 +24,7 @@ use baoctl_checks::context::check_facts;
 use baoctl_core::event::{AutoApprove, Fanout};
 use baoctl_core::journal::{self, Header, Journal, State};
 use baoctl_core::model::Mode;
-use baoctl_engine::{EARLIER_ROLLBACKS, Interrupt};
+use baoctl_engine::Interrupt;
 
 impl RunSession {
     /// Starts a new run: checks and locks the target, then creates the journal. A dry run only gets the checks.
@@ -69,18 +69,16 @@ impl RunSession {
             }
             session.lock_for_start().await?;
         }
-        let (chain, inputs) = (&session.chain, &mut session.target.inputs);
-        let parent = chain.list_in_force().next_back();
-        inputs.extend(parent.map(|it| (PARENT.to_owned(), it.id.to_string())));
-        let rollbacks = chain.describe_new_run(profile);
-        inputs.extend(rollbacks.map(|it| (EARLIER_ROLLBACKS.to_owned(), it)));
+        let (chain, inputs) = (&session.chain, &mut session.options.inputs);
+        inputs.parent = chain.list_in_force().next_back().map(|it| it.id);
+        inputs.earlier_rollbacks = chain.describe_new_run(profile);
         if let Some(replaced) = replaced {
             ui::print_note(&replaced);
         }
         if mode != Mode::DryRun {
             let created = session.create_journal();
             created.map_err(|error| journal_error(&error, &session.target))?;
-            if let Some(snapshot) = &session.options.snapshot {
+            if let Some(snapshot) = &session.options.inputs.snapshot {
                 session.chain.copy_back(&snapshot.path)?;
             }
         }
@@ -189,7 +187,7 @@ impl RunSession {
             chain.forget_refused_command();
         }
         last_keys::share(&target.journal, (state, header), &mut options, is_dry_run);
-        let has_keys_file = options.keys_file.is_some();
+        let has_keys_file = options.inputs.keys_file.is_some();
         options.add_recorded(header, &target)?;
         let run = header.run;
         if cluster.is_none() && !is_dry_run {

@@ -1,12 +1,12 @@
 //! An opened target, and the flags that name it in the next command.
 
-use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::{ChainRun, CommandError, Exit, RunOptions, keys_flag, last_keys};
+use super::{ChainRun, CommandError, Exit, RunOptions, last_keys};
 use baoctl_checks::context::Context;
+use baoctl_checks::context::RunInputs;
 use baoctl_core::event::Fanout;
 use baoctl_core::files::EARLIER_RUNS;
 use baoctl_core::journal::{self, State};
@@ -17,9 +17,6 @@ use baoctl_platform::Platform;
 
 /// File name of the journal in the run directory.
 pub const JOURNAL: &str = "journal.jsonl";
-
-/// Inputs of a run by name, as its journal records them. They hold no secrets.
-pub type Inputs = BTreeMap<String, String>;
 
 /// Flags that name a target in a command, for example ` --context prod --namespace vault`.
 #[derive(Debug, Clone, Default)]
@@ -55,8 +52,8 @@ pub struct OpenTarget {
     pub flags: TargetFlags,
     /// The journal of its run.
     pub journal: PathBuf,
-    /// Inputs that a later command needs to open the target in the same way.
-    pub inputs: Inputs,
+    /// The inputs that a later command needs to open the target in the same way, and no others.
+    pub inputs: RunInputs,
     /// The journal copy in the cluster, as it was when the target was opened.
     pub journal_copy: baoctl_platform::Result<Option<Copied>>,
 }
@@ -71,7 +68,7 @@ impl OpenTarget {
             local: None,
             kubernetes: None,
             flags,
-            inputs: Inputs::new(),
+            inputs: RunInputs::default(),
             journal_copy: Ok(None),
         }
     }
@@ -110,9 +107,11 @@ impl OpenTarget {
             .ok()
             .or_else(|| copied_state(&self.journal_copy));
         let inputs = run.and_then(|run| {
-            last_keys::find(journal, &run).or_else(|| Some(run.header()?.inputs.clone()))
+            last_keys::find(journal, &run).or_else(|| Some(RunInputs::of_run(&run)))
         });
-        keys_flag(&inputs.unwrap_or_default())
+        inputs
+            .and_then(|it| it.keys_flag)
+            .map_or_default(|it| format!(" {it}"))
     }
 
     /// True if the keys of its run were typed, or came from a command or a pipe.
@@ -123,14 +122,21 @@ impl OpenTarget {
     /// Returns the file of the keys. Without a flag, a rehearsal on a copy uses its first one.
     pub(super) fn find_keys_file(&self, options: &RunOptions) -> Option<PathBuf> {
         let rehearsal = self.local.as_ref().filter(|_| options.keys.is_none());
-        options.keys_file.clone().or_else(|| rehearsal?.keys_file())
+        options
+            .inputs
+            .keys_file
+            .clone()
+            .or_else(|| rehearsal?.keys_file())
     }
 
     /// Creates a context that observes the source with these keys, before there is a run.
     pub(crate) fn observe(&self, options: &RunOptions) -> Context {
         let (platform, silent) = (self.platform.clone(), Arc::new(Fanout::default()));
         let ctx = Context {
-            keys_file: self.find_keys_file(options),
+            inputs: RunInputs {
+                keys_file: self.find_keys_file(options),
+                ..RunInputs::default()
+            },
             keys_given: options.keys.clone(),
             cli_token: options.cli_token.clone(),
             source: self.source.clone(),

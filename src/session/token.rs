@@ -36,7 +36,11 @@ impl RunSession {
     /// Says where the shares come from, and the token if that is elsewhere.
     pub(super) async fn describe_keys(&self) -> String {
         let (options, target) = (&self.options, &self.target);
-        let shares = match (options.keys_flag, &options.keys_file, &target.kubernetes) {
+        let shares = match (
+            &options.inputs.keys_flag,
+            &options.inputs.keys_file,
+            &target.kubernetes,
+        ) {
             (Some(flag), ..) => format!("given with {flag}"),
             (None, Some(file), _) => file.display().to_string(),
             (None, None, Some(platform)) => format!("Secret {}", platform.unseal_secret()),

@@ -17,10 +17,7 @@ fn scheduling(when: &str, before: ScheduleState) -> Lab {
     let mut lab = Lab::new("schedule-backups", (1, 1));
     lab.world().serve_from_all();
     lab.world().schedule = Some(before);
-    lab.inputs.insert(
-        "schedule".to_owned(),
-        json!({"when": when, "keep": 1}).to_string(),
-    );
+    lab.inputs.schedule = serde_json::from_value(json!({"when": when, "keep": 1})).unwrap();
     lab
 }
 

@@ -6,14 +6,12 @@ use super::execution_plan::{Step, StepAction};
 use super::max_outage::{check_estimate, estimate_next_outage, estimate_time_to_serve};
 use super::run::Engine;
 use super::{Error, Result, fact};
+use baoctl_checks::context::RunInputs;
 use baoctl_checks::context::{CTRL_C, Checks, Context, Fact, Source};
 use baoctl_checks::contract::Property;
 use baoctl_core::event::{Answer, ApprovedBy, Confirmation, Question};
 use baoctl_core::journal::{self, Record, State};
 use baoctl_core::model::Impact;
-
-/// Input that says what a run does to the rollbacks of earlier ones.
-pub const EARLIER_ROLLBACKS: &str = "earlier-rollbacks";
 
 /// Describes who agreed, and how.
 pub(super) fn describe_approval(by: ApprovedBy) -> String {
@@ -127,8 +125,7 @@ impl Engine<'_> {
 
     /// Adds what the run does to earlier ones and, before the outage, the warnings of the checks.
     fn add_warnings(&self, state: &State, consequences: &mut Vec<String>) {
-        let header = state.header();
-        consequences.extend(header.and_then(|it| it.inputs.get(EARLIER_ROLLBACKS).cloned()));
+        consequences.extend(RunInputs::of_run(state).earlier_rollbacks);
         if state.is_in_outage() {
             return;
         }

@@ -26,7 +26,6 @@ mod withdraw;
 
 pub use baoctl_checks::context::fact;
 pub use baoctl_checks::context::interrupt::Interrupt;
-pub use confirm::EARLIER_ROLLBACKS;
 pub use describe_plan::describe_plan;
 pub use error::{Error, Result};
 pub use execution_plan::{ClosingAction, ExecutionPlan, Step, StepAction, StepRange};

@@ -213,7 +213,7 @@ impl Engine<'_> {
     pub(super) fn list_manual_steps(&self, step: &Step) -> impl Iterator<Item = &'static str> {
         let (platform, has_git) = (
             self.ctx.platform.target().platform,
-            self.ctx.repository.is_some(),
+            self.ctx.inputs.repository.is_some(),
         );
         let commits = has_git
             && self

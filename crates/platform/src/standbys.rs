@@ -1,6 +1,5 @@
 //! Standbys that forward reads to their leader, so that clients read their own writes.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::OnceLock;
 
@@ -46,11 +45,6 @@ pub struct ReadyServices {
 }
 
 impl ConsistentReads {
-    /// Finds them among the inputs of a run.
-    pub fn find(inputs: &BTreeMap<String, String>) -> Option<Self> {
-        serde_json::from_str(inputs.get(CONSISTENT_READS)?).ok()
-    }
-
     /// Returns those that the platform makes with each switch.
     pub fn of(platform: &dyn Platform) -> Option<&Self> {
         platform.standbys()?.wanted_reads().get()

@@ -10,12 +10,12 @@ use crate::attach::Host;
 use crate::cli::args::absolute;
 use crate::session::{
     Exit, OpenTarget, OrExit, Result, RunOptions, RunSession, TargetFlags, blocks_new_run,
-    keep_target_inputs, load_runbook_of,
+    load_runbook_of,
 };
 use crate::ui::Output;
 use baoctl_actions::action::{plan_commit, plan_schedule};
 use baoctl_actions::operation::RunKind;
-use baoctl_checks::context::{RunArguments, ScheduleBranch, ScheduleTask, TriedSchedule, fact};
+use baoctl_checks::context::{ScheduleBranch, ScheduleTask, TriedSchedule, fact};
 use baoctl_core::event::{Answer, ApprovedBy, Confirmation, Event, Level, Observer, Question};
 use baoctl_core::journal::State;
 use baoctl_core::model::Impact;
@@ -103,7 +103,7 @@ pub(super) async fn run(
         args,
         when,
         &session.target,
-        session.options.repository.is_some(),
+        session.options.inputs.repository.is_some(),
     )?;
     let store = args.s3.clone().zip(args.s3_host.clone());
     let schedule = Schedule {
@@ -128,12 +128,8 @@ pub(super) async fn run(
     } else {
         "Set up"
     };
-    keep_target_inputs(&mut session.target.inputs);
-    RunArguments {
-        schedule: Some(schedule),
-        ..RunArguments::default()
-    }
-    .write(&mut session.target.inputs);
+    session.options.inputs.vault = None;
+    session.options.inputs.schedule = Some(schedule);
     session.runbook = load_runbook_of(RunKind::Schedule, None)?;
     let ctx = &session.create_context(output.observer());
     let mut changes = plan_schedule(ctx).await.map_err(describe_error)?;

@@ -10,24 +10,22 @@ use itertools::Itertools;
 
 use crate::cli::args::parse_duration;
 use crate::cli::command::Cli;
-use crate::session::find_request;
 use baoctl_actions::runbook::Loaded;
-use baoctl_checks::context::{ACCEPT, GONE, Request};
+use baoctl_checks::context::{Form, Input, Request, RunInputs, Sent};
 use baoctl_core::journal::State;
 
-/// Flags that this process uses itself.
-pub(super) const OWN: [&str; 6] = [
+/// Flags that this process uses itself, and that are no inputs of a run.
+const OWN: [&str; 5] = [
     super::HOST,
     "platform",
-    "keys-file",
     "keys-command",
     "keys-fd",
     "ask-keys",
 ];
 /// Flags that name the server and its runs.
 pub(super) const TARGET: [&str; 4] = ["unit", "container", "work-dir", "journal"];
-/// Flags about the move of the data, which the machines that join have no part in.
-pub(super) const OF_FIRST: [&str; 16] = [
+/// Flags about the move of the data that are no inputs of the run.
+const OPTIONS_OF_FIRST: [&str; 8] = [
     "runbook",
     "voters",
     "from",
@@ -35,20 +33,27 @@ pub(super) const OF_FIRST: [&str; 16] = [
     "max-outage",
     "export",
     "seal-key-file",
-    "vault",
-    "from-snapshot",
     "from-directory",
-    "lose-entries",
-    "lose-writes-of",
-    "token-out",
-    "cluster-id",
-    "repo",
-    "cluster-dir",
 ];
 /// Flags that only answer questions. Without them a run asks.
 pub(super) const ANSWERS: [&str; 3] = ["yes", "confirm-outage", "no-rollback"];
 /// Flags that are heeded also where there is nothing to do.
 pub(super) const OUTPUT: [&str; 4] = ["json", "quiet", "verbose", "dry-run"];
+
+/// Lists the flags that the machines which join do not get.
+pub(super) fn list_of_first() -> Vec<&'static str> {
+    let inputs = RunInputs::ALL.iter().filter(|it| it.sent == Sent::ToFirst);
+    inputs.map(|it| it.name).chain(OPTIONS_OF_FIRST).collect()
+}
+
+/// True if the machines get this flag.
+pub(super) fn is_sent(name: &str) -> bool {
+    !OWN.contains(&name) && find_input(name).is_none_or(|it| it.sent != Sent::Never)
+}
+
+fn find_input(name: &str) -> Option<&'static Input> {
+    RunInputs::ALL.iter().find(|it| it.name == name)
+}
 
 /// The values that a run was started with, by the names of their flags.
 pub(super) type RunArguments = BTreeMap<String, String>;
@@ -76,7 +81,9 @@ impl Flag {
             "runbook" | "out" => is_same_file(recorded, given),
             "encrypt-to" => recorded.split(',').any(|it| is_same_file(it, given)),
             "to" => given.trim_start_matches('v') == recorded,
-            GONE | ACCEPT => recorded.split(',').any(|it| it == given),
+            name if find_input(name).is_some_and(|it| it.form == Form::List) => {
+                recorded.split(',').any(|it| it == given)
+            }
             _ => given == recorded,
         })
     }
@@ -100,7 +107,7 @@ impl<'a> GivenFlags<'a> {
         for arg in command.flat_map(Command::get_arguments) {
             let id = arg.get_id().as_str();
             let is_given = given.value_source(id) == Some(ValueSource::CommandLine);
-            let Some(long) = arg.get_long().filter(|it| is_given && !OWN.contains(it)) else {
+            let Some(long) = arg.get_long().filter(|it| is_given && is_sent(it)) else {
                 continue;
             };
             let values = match arg.get_action() {
@@ -179,7 +186,7 @@ pub(in crate::cli) fn list_arguments(state: &State) -> Option<RunArguments> {
     let mut all = header.inputs.clone();
     all.retain(|name, _| root.get_subcommands().any(|it| has_flag(it, name)));
     let mut add = |name: &str, value: Option<_>| all.extend(value.map(|it| (name.to_owned(), it)));
-    match find_request(&header.inputs) {
+    match RunInputs::of_run(state).request {
         Some(Request::Version(version)) => add("to", Some(version)),
         Some(Request::Seal(_, named)) => add("seal", Some(named)),
         Some(Request::Keys(keys)) => {
@@ -225,7 +232,7 @@ mod tests {
             "--work-dir=/w --until=test-keys --max-outage=5s --yes --verbose --verbose"
         );
         assert_eq!(
-            flags.list_for("join", &OF_FIRST).join(" "),
+            flags.list_for("join", &list_of_first()).join(" "),
             "--work-dir=/w --yes --verbose --verbose"
         );
     }

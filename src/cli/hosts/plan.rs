@@ -245,7 +245,7 @@ impl<'a> Planner<'a> {
         let mut exits = Vec::new();
         for &at in machines {
             let start = [self.request.command.to_owned()];
-            exits.push(self.call(at, CallKind::Read, &start, migrate::list_withheld(at))?);
+            exits.push(self.call(at, CallKind::Read, &start, &migrate::list_withheld(at))?);
         }
         Ok(exits
             .into_iter()

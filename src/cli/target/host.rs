@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use super::TargetArgs;
 use crate::cli::interview::{format_arguments, format_program};
-use crate::cli::reads::find_reads;
 use crate::session::{
     Chain, ChainRun, CommandError, Exit, OpenTarget, Result, TargetFlags, join_flags,
 };
@@ -80,7 +79,7 @@ fn find_set_back(
     let size = fact::<Source>(&run.state).and_then(|it| it.max_entry_size);
     // The command itself reports a configuration that cannot be read.
     platform
-        .describe_set_back(size, seal, find_reads(run).is_some())
+        .describe_set_back(size, seal, run.inputs().reads.is_some())
         .ok()?
 }
 

@@ -23,9 +23,6 @@ use baoctl_actions::operation::Profile;
 use baoctl_core::model::Target;
 use baoctl_kubernetes::read_earlier_copies;
 
-/// Input that names the run whose result a run has started from.
-pub(super) const PARENT: &str = "parent";
-
 /// The runs of a target.
 #[derive(Default)]
 pub(crate) struct Chain {

@@ -5,11 +5,10 @@ use std::path::PathBuf;
 
 use uuid::Uuid;
 
-use super::PARENT;
-use crate::session::find_request;
 use baoctl_actions::action::cleanup::list_copies_in;
 use baoctl_actions::operation::{self, Profile};
 use baoctl_actions::runbook::Loaded;
+use baoctl_checks::context::RunInputs;
 use baoctl_checks::context::{CheckedCluster, Request, fact};
 use baoctl_core::journal::State;
 use baoctl_core::model::Target;
@@ -68,17 +67,17 @@ impl ChainRun {
         }
     }
 
-    pub(crate) fn input(&self, name: &str) -> Option<&String> {
-        self.state.header()?.inputs.get(name)
+    pub(crate) fn inputs(&self) -> RunInputs {
+        RunInputs::of_run(&self.state)
     }
 
     /// Returns the run whose result this one has started from.
     pub(crate) fn parent(&self) -> Option<Uuid> {
-        self.input(PARENT)?.parse().ok()
+        self.inputs().parent
     }
 
     pub(crate) fn request(&self) -> Option<Request> {
-        find_request(&self.state.header()?.inputs)
+        self.inputs().request
     }
 
     pub(crate) fn runbook(&self) -> &str {

@@ -4,6 +4,7 @@ use std::fs;
 use super::*;
 use crate::session::JOURNAL;
 use baoctl_actions::runbook::Loaded;
+use baoctl_checks::context::RunInputs;
 use baoctl_core::journal::{FORMAT, Header, Journal, Record, RunbookText};
 use baoctl_core::model::{Failure, Mode};
 
@@ -63,7 +64,11 @@ impl Runs {
                 uid: "one".to_owned(),
             }),
             server: String::new(),
-            inputs: BTreeMap::from_iter(parent.map(|it| (PARENT.to_owned(), it.id.to_string()))),
+            inputs: RunInputs {
+                parent: parent.map(|it| it.id),
+                ..RunInputs::default()
+            }
+            .write(),
             max_outage_ms: None,
         };
         chain

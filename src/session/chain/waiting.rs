@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use super::{Chain, ChainRun};
 use baoctl_checks::context::{
-    Achievement, NewCluster, RunArguments, RunHistory, Source, WaitingRun, fact,
+    Achievement, NewCluster, RunHistory, RunInputs, Source, WaitingRun, fact,
 };
 use baoctl_core::journal::{self, Phase};
 
@@ -17,7 +17,7 @@ const ROOM: u128 = 1000;
 impl ChainRun {
     /// Returns the run that has waited for this repair.
     pub(crate) fn find_waiting(&self) -> Option<Uuid> {
-        Some(RunArguments::of_run(&self.state).history.waiting?.id)
+        Some(RunInputs::of_run(&self.state).history.waiting?.id)
     }
 
     /// Returns the id of the cluster that it has changed or made.

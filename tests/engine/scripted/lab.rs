@@ -25,6 +25,7 @@ use super::node::WorldHandle;
 use super::platform::ScriptedPlatform;
 use super::world::{ALL_MEMBERS, BACKUP_JOB, KeySet, MEMBERS, NEW_SECRET, SCRATCH, World};
 use super::{data_dir, native};
+use baoctl_checks::context::RunInputs;
 
 /// The end of one process.
 pub enum ProcessEnd {
@@ -94,7 +95,7 @@ pub struct Lab {
     /// The change of a cluster on Raft.
     pub request: Option<Request>,
     /// The arguments that only one command has.
-    pub inputs: baoctl::session::Inputs,
+    pub inputs: RunInputs,
     /// Every question of every process.
     pub questions: Arc<Mutex<Vec<Question>>>,
     /// Every event of every process, as kind and action.
@@ -124,7 +125,7 @@ impl Lab {
             keys_file: None,
             snapshot: None,
             request: None,
-            inputs: [].into(),
+            inputs: RunInputs::default(),
             questions: Arc::default(),
             events: Arc::default(),
         }
@@ -347,14 +348,21 @@ impl Lab {
     }
 
     fn options(&self) -> RunOptions {
-        RunOptions {
-            range: self.range.clone(),
+        let mut inputs = RunInputs {
             keys_file: self.keys_file.clone(),
             snapshot: self.snapshot.clone(),
             request: self.request.clone(),
             lose_data: self.lose_data,
             take_services: true,
-            ..RunOptions::default()
+            ..self.inputs.clone()
+        };
+        // New shares go to a temporary directory, and the scripted mounts have no real types.
+        if self.source.is_some() || self.loaded.runbook.name == "rotate-keys" {
+            inputs.accepted = vec!["keys-out".to_owned(), "server-plugins".to_owned()];
+        }
+        RunOptions {
+            range: self.range.clone(),
+            ..inputs.into()
         }
     }
 
@@ -364,12 +372,6 @@ impl Lab {
 
     fn target(&self, faults: &Arc<Faults>) -> OpenTarget {
         let mut target = OpenTarget::new(self.platform(faults), TargetFlags::default());
-        target.inputs.clone_from(&self.inputs);
-        // New shares go to a temporary directory, and the scripted mounts have no real types.
-        if self.source.is_some() || self.loaded.runbook.name == "rotate-keys" {
-            let accepted = "keys-out,server-plugins".to_owned();
-            target.inputs.insert("accept".to_owned(), accepted);
-        }
         target.source = self.source.as_ref().map(|world| {
             Arc::new(ScriptedPlatform {
                 run_dir: self.path("run"),

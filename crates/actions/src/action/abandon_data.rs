@@ -44,7 +44,7 @@ impl Action for AbandonData {
         if items.is_empty() {
             return Ok(Observation::Done(evidence(&AbandonedData { items })));
         }
-        if !ctx.lose_data {
+        if !ctx.inputs.lose_data {
             return Ok(Observation::Conflict(format!(
                 "the source holds data, and this runbook does not migrate it: {}. Choose a \
                  runbook that does (`baoctl runbook list`), or accept the loss with --lose-data",

@@ -35,7 +35,7 @@ impl Action for BackUpVolume {
                        right to use them";
             return Ok(Observation::NotApplicable(why.to_owned()));
         }
-        if ctx.single_backup {
+        if ctx.inputs.single_backup {
             let why = "--accept-single-backup: the backup of this run is the only one";
             return Ok(Observation::NotApplicable(why.to_owned()));
         }

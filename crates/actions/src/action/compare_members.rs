@@ -13,7 +13,7 @@ pub struct CompareMembers;
 #[async_trait]
 impl Action for CompareMembers {
     fn applies(&self, ctx: &Context) -> bool {
-        !ctx.is_repair() || ctx.cluster_address.is_some()
+        !ctx.is_repair() || ctx.inputs.cluster_address.is_some()
     }
 
     fn title(&self, _: &Context) -> String {

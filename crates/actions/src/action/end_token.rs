@@ -18,7 +18,7 @@ fn evidence(ended: &EndedToken) -> Evidence {
 
 /// Revokes the token or writes its file. Both can be repeated.
 async fn end_token(ctx: &Context, token: &SecretString, armed: &Armed) -> Result<()> {
-    if let Some(out) = &ctx.arguments.token_out {
+    if let Some(out) = &ctx.inputs.token_out {
         let (text, found) = (
             token.expose_secret().as_bytes(),
             read_if_exists(out)?.map(Zeroizing::new),
@@ -40,16 +40,12 @@ async fn end_token(ctx: &Context, token: &SecretString, armed: &Armed) -> Result
 #[async_trait]
 impl Action for EndToken {
     fn title(&self, ctx: &Context) -> String {
-        let verb = ctx
-            .arguments
-            .token_out
-            .as_ref()
-            .map_or("revoke", |_| "save");
+        let verb = ctx.inputs.token_out.as_ref().map_or("revoke", |_| "save");
         format!("{verb} the root token that this run has made")
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        let first = match &ctx.arguments.token_out {
+        let first = match &ctx.inputs.token_out {
             Some(out) => format!("write {}", out.display()),
             None => "leader: PUT auth/token/revoke-self".to_owned(),
         };
@@ -73,7 +69,7 @@ impl Action for EndToken {
         };
         end_token(ctx, &token, &armed).await?;
         remove_file(&ctx.file(MADE_TOKEN))?;
-        let task = match &ctx.arguments.token_out {
+        let task = match &ctx.inputs.token_out {
             Some(out) => format!("to do: revoke the root token in {} once you have another way to log in", out.display()),
             None => "to do: log in for later commands, because the root token of this run is revoked. If no login is left, \
                      `baoctl repair --token-out FILE` makes a new one".to_owned(),

@@ -14,16 +14,15 @@ pub struct FollowSchedule;
 /// True if the data may lack the job's login now.
 fn has_other_data(ctx: &Context) -> bool {
     let is_new = ctx.origin() != DataOrigin::Cluster || ctx.has_action(JOIN_CLUSTER);
-    is_new
-        || ctx.is_overwrite()
-        || ctx.arguments.backup.is_some()
-        || ctx.state.lost_writes().is_some()
+    is_new || ctx.is_overwrite() || ctx.inputs.backup.is_some() || ctx.state.lost_writes().is_some()
 }
 
 /// True if the job runs at once. After a return to older data, that could displace a newer snapshot.
 fn needs_snapshot(ctx: &Context) -> bool {
     let has_restarted = ctx.state.count_intents("add-seal") > 0;
-    !ctx.is_repair() && ctx.snapshot.is_none() && (!ctx.state.is_rolling_back() || has_restarted)
+    !ctx.is_repair()
+        && ctx.inputs.snapshot.is_none()
+        && (!ctx.state.is_rolling_back() || has_restarted)
 }
 
 async fn follow(
@@ -77,8 +76,8 @@ impl FollowSchedule {
             && ctx.find::<FollowedSchedule>().is_none();
         let is_as_before = ctx.state.is_rolling_back()
             && !is_job_newer
-            && (ctx.is_repair() || ctx.snapshot.is_some() || !ctx.state.has_started_undo());
-        let is_concerned = !is_as_before && (ctx.request.is_some() || has_other_data(ctx));
+            && (ctx.is_repair() || ctx.inputs.snapshot.is_some() || !ctx.state.has_started_undo());
+        let is_concerned = !is_as_before && (ctx.inputs.request.is_some() || has_other_data(ctx));
         let Some(platform) = ctx.platform.scheduler().filter(|_| is_concerned) else {
             return Vec::new();
         };

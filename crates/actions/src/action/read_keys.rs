@@ -21,7 +21,7 @@ impl Action for ReadKeys {
         if !self.applies(ctx) {
             return Ok(Vec::new());
         }
-        let mut calls = match &ctx.keys_file {
+        let mut calls = match &ctx.inputs.keys_file {
             Some(file) => vec![format!("read {}", file.display())],
             None => calls!["read the unseal Secret of the release"],
         };

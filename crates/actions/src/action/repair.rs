@@ -34,13 +34,13 @@ pub enum Repair {
 
 /// True if this run makes a new leader. With an address, the run on that machine does.
 fn is_recovery(ctx: &Context, found: &Diagnosis) -> bool {
-    !found.has_leader && ctx.cluster_address.is_none()
+    !found.has_leader && ctx.inputs.cluster_address.is_none()
 }
 
 /// Lists the names of `--gone` beyond the target. With an address, the run there removes them.
 fn list_lost_machines(ctx: &Context, found: &Diagnosis) -> Vec<String> {
     let mut gone = ctx.list_gone();
-    gone.retain(|it| ctx.cluster_address.is_none() && !found.members.contains(it));
+    gone.retain(|it| ctx.inputs.cluster_address.is_none() && !found.members.contains(it));
     gone
 }
 
@@ -79,7 +79,7 @@ fn describe_recovery(ctx: &Context, found: &Diagnosis, store: &MemberStore) -> V
 /// Says what becomes of the token that the run has made, if it has.
 fn describe_token(ctx: &Context) -> Option<String> {
     ctx.find::<MadeToken>()?;
-    Some(match &ctx.arguments.token_out {
+    Some(match &ctx.inputs.token_out {
         Some(file) => format!(
             "the cluster gets a new root token, which stays in {}",
             file.display()
@@ -94,7 +94,7 @@ fn plan_repair(ctx: &Context) -> Result<Vec<String>> {
     if ctx.is_overwrite() {
         return Ok(calls!["all members stop"]);
     } else if is_recovery(ctx, &found) {
-        lines = describe_recovery(ctx, &found, found.choose_store(&ctx.arguments)?);
+        lines = describe_recovery(ctx, &found, found.choose_store(&ctx.inputs)?);
         lines.extend(describe_token(ctx));
     } else if !found.has_leader {
         let at = &ctx.cluster()?.api;
@@ -205,7 +205,7 @@ impl Action for Repair {
             Self::Examine => diagnosis::examine_members(ctx, &armed).await,
             Self::Plan => bail!("the plan changes nothing"),
             Self::Save => quorum::save_stores(ctx, &armed).await,
-            Self::Recover if ctx.cluster_address.is_some() => {
+            Self::Recover if ctx.inputs.cluster_address.is_some() => {
                 overwrite::clear_store(ctx, &armed).await
             }
             Self::Recover => quorum::place_store(ctx, &armed).await,

@@ -22,7 +22,7 @@ pub struct ReturnToSource {
 ///
 /// Resumed earlier, it would write the old key from the commit that it still has.
 async fn await_new_key(ctx: &Context, file: Option<&str>) -> Result<()> {
-    let root = ctx.repository.as_ref().map(|it| &it.path);
+    let root = ctx.inputs.repository.as_ref().map(|it| &it.path);
     let observe = async || {
         ensure!(
             ctx.interrupt.raised(1).is_none(),

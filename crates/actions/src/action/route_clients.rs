@@ -89,7 +89,7 @@ impl Action for TakeServices {
     async fn lacks(&self, ctx: &Context) -> Result<Option<String>> {
         let source = ctx.of_source().platform;
         // In the outage a refusal would only keep the new cluster from starting.
-        let is_ahead = ctx.take_services && !ctx.state.is_in_outage();
+        let is_ahead = ctx.inputs.take_services && !ctx.state.is_in_outage();
         let Some(release) = source.in_cluster().filter(|_| is_ahead) else {
             return Ok(None);
         };
@@ -108,13 +108,13 @@ impl Action for TakeServices {
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        Ok(calls![if ctx.take_services =>
+        Ok(calls![if ctx.inputs.take_services =>
             "each Service that sends clients to the source: select the new members"
         ])
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        if !ctx.take_services {
+        if !ctx.inputs.take_services {
             let why = "clients need the new address, without --take-services";
             return Ok(Observation::NotApplicable(why.to_owned()));
         }

@@ -25,10 +25,7 @@ pub enum ScheduleStage {
 }
 
 fn find_request(ctx: &Context) -> Result<(&dyn Scheduler, &Schedule)> {
-    let found = ctx
-        .platform
-        .scheduler()
-        .zip(ctx.arguments.schedule.as_ref());
+    let found = ctx.platform.scheduler().zip(ctx.inputs.schedule.as_ref());
     found.ok_or_else(|| {
         Error::refused("this runbook needs `baoctl backup --schedule`, on a host or on Kubernetes")
     })
@@ -40,7 +37,7 @@ pub async fn plan_schedule(ctx: &Context) -> Result<Vec<String>> {
     if schedule.is_off() {
         let jobs = platform.list_scheduled_jobs().await?;
         ensure!(
-            ctx.repository.is_some() || jobs.iter().all(|it| !it.is_from_git),
+            ctx.inputs.repository.is_some() || jobs.iter().all(|it| !it.is_from_git),
             "Flux or Argo CD would bring the job back: add --repo DIR"
         );
         let jobs = jobs.iter().map(|it| {
@@ -68,7 +65,8 @@ pub async fn plan_schedule(ctx: &Context) -> Result<Vec<String>> {
 
 /// Prepares the commit; `None` without a repository, or if that has the schedule.
 pub async fn plan_commit(ctx: &Context) -> Result<Option<(Change, Branch)>> {
-    let ((platform, schedule), Some(repository)) = (find_request(ctx)?, &ctx.repository) else {
+    let ((platform, schedule), Some(repository)) = (find_request(ctx)?, &ctx.inputs.repository)
+    else {
         return Ok(None);
     };
     let objects = if schedule.is_off() {
@@ -194,7 +192,8 @@ async fn try_schedule(ctx: &Context, armed: &Armed) -> Result<TriedSchedule> {
 }
 
 async fn commit_schedule(ctx: &Context) -> Result<Evidence> {
-    let Some(((change, branch), repository)) = plan_commit(ctx).await?.zip(ctx.repository.as_ref())
+    let Some(((change, branch), repository)) =
+        plan_commit(ctx).await?.zip(ctx.inputs.repository.as_ref())
     else {
         return Ok(Evidence::new("Git needs no change").with(&ScheduleBranch(None)));
     };
@@ -214,7 +213,7 @@ impl Action for ScheduleStage {
         match self {
             Self::Write => true,
             Self::Try => !find_request(ctx).is_ok_and(|it| it.1.is_off()),
-            Self::Commit => ctx.repository.is_some(),
+            Self::Commit => ctx.inputs.repository.is_some(),
         }
     }
 

@@ -24,7 +24,7 @@ const FOREIGN_KEY: &str = "something wrote another key into the unseal Secret wh
 
 /// Returns an error for a SOPS file that exists, unless this run wrote it.
 fn find_foreign_file(ctx: &Context, own: Option<&SecretData>) -> Option<String> {
-    let file = ctx.sops_file.as_ref().filter(|file| file.exists())?;
+    let file = ctx.inputs.sops_file.as_ref().filter(|file| file.exists())?;
     let file = file.display().to_string();
     let ours = own.and_then(|own| own.get(SOPS_FILE));
     let is_ours = ours.is_some_and(|ours| *ours.expose_secret() == *file);
@@ -43,7 +43,7 @@ fn evidence(ctx: &Context, has_unseal_secret: bool) -> Evidence {
     if has_unseal_secret {
         places.insert(0, "in the unseal Secret".to_owned());
     }
-    let file = ctx.sops_file.as_ref();
+    let file = ctx.inputs.sops_file.as_ref();
     places.extend(file.map(|file| format!("in {}", file.display())));
     Evidence::new(format!("the new keys are {}", places.join(" and ")))
 }
@@ -51,7 +51,7 @@ fn evidence(ctx: &Context, has_unseal_secret: bool) -> Evidence {
 #[async_trait]
 impl Action for StoreKeys {
     async fn lacks(&self, ctx: &Context) -> Result<Option<String>> {
-        let Some(file) = &ctx.sops_file else {
+        let Some(file) = &ctx.inputs.sops_file else {
             return Ok(None);
         };
         let extension = file.extension().and_then(OsStr::to_str);
@@ -75,7 +75,7 @@ impl Action for StoreKeys {
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        let file = ctx.sops_file.as_ref().map(|it| it.display());
+        let file = ctx.inputs.sops_file.as_ref().map(|it| it.display());
         let mut calls = Vec::from_iter(file.map(|it| format!("sops encrypt, to {it}")));
         calls.extend(calls![
             "write `{UNSEAL_KEY}` and `{ROOT_TOKEN}` of the new cluster into the unseal Secret, \
@@ -97,7 +97,11 @@ impl Action for StoreKeys {
         }
         // The file appears whole or not at all. Only an intent records that these are the keys of a
         // permanent cluster.
-        let is_stored = ctx.sops_file.as_ref().is_none_or(|file| file.exists())
+        let is_stored = ctx
+            .inputs
+            .sops_file
+            .as_ref()
+            .is_none_or(|file| file.exists())
             && (live.is_none() || has_new_key(ctx).await?)
             && ctx.has_stored_keys();
         let found = is_stored.then(|| evidence(ctx, live.is_some()));
@@ -118,7 +122,7 @@ impl Action for StoreKeys {
         if let Some(why) = find_foreign_file(ctx, Some(&own)) {
             return Err(Error::refused(why));
         }
-        if let Some(file) = ctx.sops_file.as_ref().filter(|file| !file.exists()) {
+        if let Some(file) = ctx.inputs.sops_file.as_ref().filter(|file| !file.exists()) {
             own.insert(SOPS_FILE.to_owned(), file.display().to_string().into());
             ctx.platform.write_secret(temporary, &own, &armed).await?;
             sops::store_keys(file, &keys).await?;

@@ -79,7 +79,7 @@ impl Action for SuspendAutomation {
         // The run had ended, and the sources of the reconcilers may have been changed since.
         let resumed = resume(ctx, &armed, |it| !it.reconciles).await?;
         let all = ctx.platform.find_automation().await?;
-        let why = if ctx.request.is_some() {
+        let why = if ctx.inputs.request.is_some() {
             "Git may have the change by now. Once it has the release as it runs, resume it"
         } else {
             "it would switch the release to Raft again. Once its source has file storage, resume it"

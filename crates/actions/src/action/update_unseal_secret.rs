@@ -14,7 +14,7 @@ pub struct UpdateUnsealSecret;
 ///
 /// The directory of encrypted shares may be in Git, so no plain share goes beside it.
 fn retired_file(ctx: &Context) -> Option<PathBuf> {
-    let Some(Request::Keys(request)) = &ctx.request else {
+    let Some(Request::Keys(request)) = &ctx.inputs.request else {
         return None;
     };
     let name = format!("retired-keys-{}.json", ctx.run);

@@ -119,7 +119,7 @@ impl<'a> Verification<'a> {
     }
 
     async fn open_member(&self, member: &str) -> Result<()> {
-        match self.ctx.request {
+        match self.ctx.inputs.request {
             Some(_) => start_and_open(self.ctx, member, &self.keys, self.armed).await,
             None => start_and_unseal(self.ctx, &[member.to_owned()], &self.keys, self.armed).await,
         }
@@ -160,7 +160,7 @@ impl<'a> Verification<'a> {
         let snapshot = file.to_snapshot();
         let opened = if self.opened_by_seal.as_ref() == Some(&stored) {
             Ok(())
-        } else if ctx.request.is_some() {
+        } else if ctx.inputs.request.is_some() {
             test_start(ctx, snapshot, &ServerChange::default(), self.armed).await
         } else if ctx.has_action("trial-restore") {
             test_seal(ctx, TrialData::Snapshot(snapshot), None, self.armed).await
@@ -212,7 +212,7 @@ impl<'a> Verification<'a> {
             self.add_task(&RETIRED_KEY.join(". "));
         }
         // The rotation that waits for this repair writes them there.
-        let waiting = self.ctx.arguments.history.waiting.as_ref();
+        let waiting = self.ctx.inputs.history.waiting.as_ref();
         let is_pending = waiting.is_some_and(|it| it.new_shares.is_some());
         if self.opened.is_empty() && !is_pending && !self.fits_unseal_secret(&file).await? {
             self.add_task(

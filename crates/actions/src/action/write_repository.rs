@@ -32,7 +32,7 @@ fn describe(root: &Path, change: &Change, branch: &Branch) -> String {
 #[async_trait]
 impl Action for WriteRepository {
     fn title(&self, ctx: &Context) -> String {
-        let what = match ctx.request {
+        let what = match ctx.inputs.request {
             None => "the release on Raft",
             Some(Request::Version(_)) => "the release's new version",
             Some(Request::Seal(..)) => "the release's new seal",
@@ -53,7 +53,7 @@ impl Action for WriteRepository {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        if ctx.repository.is_none() {
+        if ctx.inputs.repository.is_none() {
             let why = "no repository was named with --repo";
             return Ok(Observation::NotApplicable(why.to_owned()));
         }
@@ -72,7 +72,11 @@ impl Action for WriteRepository {
             return Ok(Evidence::new(IN_REPOSITORY).into());
         };
         let summary = describe(&path, &change, &branch);
-        let started_on = ctx.repository.as_ref().and_then(|it| it.branch.clone());
+        let started_on = ctx
+            .inputs
+            .repository
+            .as_ref()
+            .and_then(|it| it.branch.clone());
         blocking(move || {
             // The checkout may have changed since the run began.
             baoctl_gitops::check_is_current(&path)?;
@@ -84,18 +88,18 @@ impl Action for WriteRepository {
     }
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
-        let repository = ctx.repository.iter();
+        let repository = ctx.inputs.repository.iter();
         let remove = |_| "git branch --delete the change, unless it is merged".to_owned();
         Ok(repository.map(remove).collect())
     }
 
     /// A repository that moved or changed does not stop a rollback.
     async fn undo(&self, ctx: &Context, _: Armed) -> Result<String> {
-        let Some(path) = ctx.repository.as_ref().map(|it| it.path.clone()) else {
+        let Some(path) = ctx.inputs.repository.as_ref().map(|it| it.path.clone()) else {
             return Ok("nothing to undo".to_owned());
         };
         let release = wanted_release(ctx, None);
-        let (branch, effect) = match &ctx.request {
+        let (branch, effect) = match &ctx.inputs.request {
             Some(request) => (
                 Branch::name_update(&release, &request.change_at(SealStage::Done), ctx.run),
                 "bring the change back",

@@ -2,7 +2,7 @@
 
 use super::{Command, Operation, Profile, Progress, RunKind, Service};
 use baoctl_checks::context::{
-    Achievement, CheckGroup, ChosenStore, Diagnosis, EndedToken, GivenUpFiles, RunArguments,
+    Achievement, CheckGroup, ChosenStore, Diagnosis, EndedToken, GivenUpFiles, RunInputs,
     describe_damage, fact,
 };
 use baoctl_core::journal::State;
@@ -49,7 +49,7 @@ impl Operation for Repair {
     fn list_leftovers(&self, state: &State) -> Vec<String> {
         let found: Diagnosis = fact(state).unwrap_or_default();
         let mut lines = Vec::from_iter(found.task.map(|it| format!("to do: {it}")));
-        lines.extend(RunArguments::of_run(state).history.waiting.map(|it| {
+        lines.extend(RunInputs::of_run(state).history.waiting.map(|it| {
             let untested = it.new_seal.map_or(
                 "",
                 |_| ". The members are not compared, because their seals may differ",

@@ -135,7 +135,7 @@ pub(super) async fn check_voters(
     members: &[String],
     replicas: u32,
 ) -> Result<usize> {
-    let (id, restarts) = ("raft-voters", ctx.request.is_some());
+    let (id, restarts) = ("raft-voters", ctx.inputs.request.is_some());
     let peers = node.raft_configuration(token).await?.servers;
     let (all, voters) = (peers.len(), peers.iter().filter(|it| it.voter).count());
     let down = observe_member_health(ctx, node, token, &[]).await?.down;

@@ -60,10 +60,10 @@ pub async fn has_moved(ctx: &Context) -> Result<bool> {
         && let Ok(status) = ctx.node(&first)?.seal_status().await
         && status.storage_type != StorageKind::Raft.name()
     {
-        return Ok(ctx.arguments.history.is_moved);
+        return Ok(ctx.inputs.history.is_moved);
     }
     // The old data may have lost its migration lock since.
-    let history = &ctx.arguments.history;
+    let history = &ctx.inputs.history;
     if history.is_moved
         && ctx
             .platform
@@ -173,6 +173,7 @@ impl HealthCheck<'_> {
             reads::check_cluster(ctx, &status.version, &seen, found).await?;
         }
         let land = ctx
+            .inputs
             .repository
             .as_ref()
             .map_or("land --repo DIR", |_| "land");

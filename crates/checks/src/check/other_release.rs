@@ -173,7 +173,7 @@ pub async fn split_source_reconcilers(ctx: &Context) -> Result<(Vec<Automation>,
 
 /// Checks that the clients' addresses can lead to the new cluster, if the operator wants that.
 async fn check_services(ctx: &Context, source: &Context, findings: &mut Findings) -> Result<()> {
-    if !ctx.take_services {
+    if !ctx.inputs.take_services {
         return Ok(());
     }
     let services = source.platform.client_services().await?;

@@ -23,7 +23,7 @@ pub(super) async fn check_switch(ctx: &Context, findings: &mut Findings) {
     }
     let version = platform.release().await.map(|it| it.version).ok();
     let dropping = version.as_ref().filter(|it| drops_setting(platform, it));
-    let is_given_up = ctx.arguments.allows_standby_reads && dropping.is_some();
+    let is_given_up = ctx.inputs.allows_standby_reads && dropping.is_some();
     let Some(reads) = ConsistentReads::of(platform).filter(|_| !is_given_up) else {
         if version.is_some_and(|it| predates_standby_reads(&it)) {
             return findings.pass(PLANNED, OLD_VERSION);
@@ -75,7 +75,7 @@ pub(super) async fn check_upgrade(
     } else {
         return Ok(());
     };
-    if ctx.arguments.allows_standby_reads {
+    if ctx.inputs.allows_standby_reads {
         findings.warn(PLANNED, why, GUIDE);
     } else {
         findings.fail(PLANNED, why, format!("{cure}, {OR_FLAG}; {GUIDE}"));

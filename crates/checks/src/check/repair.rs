@@ -55,7 +55,10 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
     }
     if let Some(leader) = leader {
         findings.pass("raft-leader", format!("{} leads", leader.member));
-    } else if ctx.cluster_address.is_none() && !ctx.is_overwrite() && !situation.may_be_served() {
+    } else if ctx.inputs.cluster_address.is_none()
+        && !ctx.is_overwrite()
+        && !situation.may_be_served()
+    {
         let hint = "unless there is a leader once all are unsealed, the run continues from the most advanced store";
         findings.warn("raft-leader", "no member of this target leads", hint);
     }
@@ -79,7 +82,7 @@ async fn check_token(
     let (id, can_make) = ("keys-token", !ctx.find_any_keys().await?.shares.is_empty());
     let offer = "with --token-out FILE your keys make one. All members restart for that, and no write is lost";
     let has_others = Invocation::current().has_other_machines();
-    if ctx.arguments.token_out.is_some() {
+    if ctx.inputs.token_out.is_some() {
         if !can_make {
             findings.fail(
                 id,
@@ -124,13 +127,13 @@ async fn check_token(
 fn check_members(ctx: &Context, survey: &Survey, findings: &mut Findings) {
     let (id, was_moved) = (
         "server-reachable",
-        survey.set_back.is_some() || ctx.arguments.history.is_moved,
+        survey.set_back.is_some() || ctx.inputs.history.is_moved,
     );
     for it in &survey.members {
         let (member, old) = (&it.member, it.find_old_storage());
         // A run that waits has given it that seal, and would unseal it in the same way.
         let is_migrating = it.status.as_ref().is_some_and(|it| it.migration);
-        if is_migrating && ctx.arguments.history.waiting.is_none() || old.is_some() && !was_moved {
+        if is_migrating && ctx.inputs.history.waiting.is_none() || old.is_some() && !was_moved {
             let why = format!("{member} is between two storages or two seals");
             findings.fail(id, why, "finish that change first: `baoctl check` says how");
         } else if it.is_unsealed() {
@@ -156,7 +159,7 @@ fn check_next_version(ctx: &Context, survey: &Survey, findings: &mut Findings) {
     };
     let (name, next) = (&member.name, &member.next_version);
     let why = format!("{name} runs OpenBao {now}, and a member that starts gets {next}");
-    let hint = match &ctx.arguments.history.waiting {
+    let hint = match &ctx.inputs.history.waiting {
         Some(run) if run.name == "upgrade" => {
             format!(
                 "after this repair, `baoctl {}` gives all members one version",
@@ -181,7 +184,7 @@ async fn check_old_storage(ctx: &Context, survey: &Survey, findings: &mut Findin
         return;
     };
     let is_set_back = survey.set_back.is_some();
-    if ctx.arguments.loses_writes || !is_set_back && !ctx.arguments.history.is_moved {
+    if ctx.inputs.loses_writes || !is_set_back && !ctx.inputs.history.is_moved {
         return;
     }
     let member = &first.member;
@@ -232,11 +235,11 @@ fn check_situation(ctx: &Context, situation: &Situation, findings: &mut Findings
 }
 
 fn check_given_backup(ctx: &Context, situation: &Situation, findings: &mut Findings) {
-    let (id, Some(file)) = ("snapshot-file", &ctx.arguments.backup) else {
+    let (id, Some(file)) = ("snapshot-file", &ctx.inputs.backup) else {
         return;
     };
     let name = file.display();
-    if situation.is_served && ctx.cluster_address.is_none() {
+    if situation.is_served && ctx.inputs.cluster_address.is_none() {
         findings.remedy = Some(Remedy::RepairPlainly);
         let hint = "leave out --from-backup: it is only for a lost quorum";
         findings.fail(

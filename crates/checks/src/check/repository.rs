@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::Findings;
 use crate::context::{
-    Context, Error, FormerShares, Request, Result, RunArguments, Source, UNSEAL_KEY, blocking,
-    fact, name_image,
+    Context, Error, FormerShares, Request, Result, RunInputs, Source, UNSEAL_KEY, blocking, fact,
+    name_image,
 };
 use baoctl_core::journal::State;
 use baoctl_core::model::RESOLVE_HAZARD;
@@ -18,7 +18,7 @@ const HINT: &str = "correct that, or leave out --repo and run `baoctl land` afte
 /// Returns the release as the repository should have it.
 pub fn wanted_release(ctx: &Context, source: Option<&Source>) -> Release {
     let target = ctx.platform.target();
-    let repository = ctx.repository.as_ref();
+    let repository = ctx.inputs.repository.as_ref();
     Release {
         name: target.release,
         namespace: target.namespace,
@@ -49,7 +49,7 @@ pub async fn wanted_update(
     }
     let servers = name_image(
         state,
-        &RunArguments::of_run(state),
+        &RunInputs::of_run(state),
         &request.change_at(SealStage::Done),
     );
     Ok(Update { servers, key })
@@ -71,13 +71,13 @@ pub async fn read_live(platform: &dyn Platform) -> baoctl_platform::Result<Optio
 
 /// Returns what Git is to get of the run so far; `None` without a repository.
 pub async fn plan_repository(ctx: &Context) -> Result<Option<GitPlan>> {
-    let Some(path) = ctx.repository.as_ref().map(|it| it.path.clone()) else {
+    let Some(path) = ctx.inputs.repository.as_ref().map(|it| it.path.clone()) else {
         return Ok(None);
     };
     let mut plan = GitPlan::new(path, wanted_release(ctx, ctx.find().as_ref()));
     plan.tried = ctx.find();
     plan.reads = ConsistentReads::of(ctx.platform.as_ref()).cloned();
-    if let Some(request) = &ctx.request {
+    if let Some(request) = &ctx.inputs.request {
         plan.update = Some(wanted_update(ctx.platform.as_ref(), request, &ctx.state).await?);
     } else if !ctx.state.is_rolling_back() {
         plan.live = read_live(ctx.platform.as_ref()).await?;
@@ -115,7 +115,7 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<()> 
     let (change, helm_release) = prepared.await?;
     let id = "repository-change";
     match change {
-        Ok(_) if matches!(ctx.request, Some(Request::Keys(_))) => {
+        Ok(_) if matches!(ctx.inputs.request, Some(Request::Keys(_))) => {
             findings.pass(id, "new keys change no values");
         }
         Ok(change) if change.is_empty() => findings.pass(id, change.describe_empty()),
@@ -156,12 +156,12 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<()> 
 
 /// Checks that Git can follow a run that may write to the unseal Secret. `file` has its copy.
 async fn check_new_key(ctx: &Context, file: Option<String>, findings: &mut Findings) -> Result<()> {
-    let may_write = match &ctx.request {
+    let may_write = match &ctx.inputs.request {
         Some(Request::Keys(_)) => true,
         Some(Request::Seal(seal, _)) => !seal.stanza.is_empty(),
         _ => false,
     };
-    let Some(repository) = ctx.repository.as_ref().filter(|_| may_write) else {
+    let Some(repository) = ctx.inputs.repository.as_ref().filter(|_| may_write) else {
         return Ok(());
     };
     let id = "repository-new-key";
@@ -208,7 +208,7 @@ async fn check_chart(ctx: &Context, spec: &Value, findings: &mut Findings) {
 ///
 /// It refuses another key in Git, which Flux would write to the cluster.
 pub async fn compare_unseal_key(ctx: &Context) -> Result<Option<String>> {
-    let Some(repository) = &ctx.repository else {
+    let Some(repository) = &ctx.inputs.repository else {
         return Ok(None);
     };
     let (path, release) = (repository.path.clone(), wanted_release(ctx, None));

@@ -182,7 +182,7 @@ async fn check_shares(
     } else {
         "unseal"
     };
-    if status.recovery_seal && matches!(ctx.request, Some(Request::Version(_))) {
+    if status.recovery_seal && matches!(ctx.inputs.request, Some(Request::Version(_))) {
         findings.pass(id, "no recovery key is needed");
     } else if !leads && given > 0 {
         // A standby shows the numbers that it started with, also after a rotation.
@@ -199,7 +199,7 @@ async fn check_shares(
     } else if check_threshold(findings, keys, kind, needed) {
         check_unseal_secret(ctx, keys, findings).await?;
     }
-    if matches!(&ctx.request, Some(Request::Seal(seal, _)) if !seal.stanza.is_empty())
+    if matches!(&ctx.inputs.request, Some(Request::Seal(seal, _)) if !seal.stanza.is_empty())
         && !ctx.includes_hook_shares(&ctx.find_kept_shares()).await?
     {
         let why =

@@ -66,7 +66,7 @@ pub(super) fn check_sealed_audit(
 fn refuse_unaudited(ctx: &Context, findings: &mut Findings, found: &str, stanzas: &str) {
     let why = format!("{found}, but the release declares no audit device");
     // A rehearsal must not write to the real targets.
-    if ctx.platform.target().is_local() || ctx.arguments.loses_audit {
+    if ctx.platform.target().is_local() || ctx.inputs.loses_audit {
         let hint = "the devices are not restored, so the new cluster audits nothing";
         return findings.warn(ID, why, hint);
     }

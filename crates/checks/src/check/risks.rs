@@ -27,7 +27,7 @@ impl OpenRisks {
         if ctx.platform.target().is_local() {
             return Self::default();
         }
-        let is_open = |id: &&str| ctx.arguments.accepted.iter().all(|it| it != id);
+        let is_open = |id: &&str| ctx.inputs.accepted.iter().all(|it| it != id);
         Self(RISKS.into_iter().filter(is_open).collect())
     }
 

@@ -354,7 +354,7 @@ pub(super) async fn check_target(
         let why = existing.join("; ");
         let hint = "only with --overwrite does `restore` replace data on Raft, and `snapshot get` reads single secrets from the file. \
              Data on another storage must move away first, while the members are stopped";
-        if let Some(from) = &ctx.snapshot
+        if let Some(from) = &ctx.inputs.snapshot
             && let Some((verdict, repair)) =
                 Box::pin(super::find_way_past_data(ctx, &from.path)).await
         {

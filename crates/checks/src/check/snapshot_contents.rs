@@ -40,7 +40,7 @@ impl SnapshotFile {
                 why,
                 "a server needs its entries below `core/`: use another snapshot",
             );
-        } else if ctx.arguments.loses_entries {
+        } else if ctx.inputs.loses_entries {
             findings.warn(DECRYPTS, why, "the restore leaves out what is damaged");
         } else {
             findings.remedy = Some(Remedy::RepairWith(vec!["--lose-entries".to_owned()]));

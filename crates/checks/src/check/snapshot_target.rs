@@ -47,7 +47,7 @@ pub(super) async fn check_newer_copies(
         return Ok(());
     };
     let why = format!("{newest} has writes that the snapshot lacks");
-    if ctx.arguments.loses_writes {
+    if ctx.inputs.loses_writes {
         let directory = ctx.platform.run_dir().display();
         findings.warn(
             id,

@@ -37,7 +37,7 @@ impl SnapshotFile {
         barrier: &Barrier,
         findings: &mut Findings,
     ) -> Result<bool> {
-        if let Some(file) = &ctx.arguments.token_out {
+        if let Some(file) = &ctx.inputs.token_out {
             let why = format!(
                 "your keys make a root token that does not expire, for {}",
                 file.display()

@@ -61,7 +61,7 @@ pub(super) async fn check_beside_raft(
     let raft = found.has_configured.then_some(StorageKind::Raft);
     for store in &found.others {
         match compare(ctx, store, raft).await.ok().flatten() {
-            Some(copy) if copy.lacks_secrets && !ctx.arguments.history.is_moved => {
+            Some(copy) if copy.lacks_secrets && !ctx.inputs.history.is_moved => {
                 let hint = format!(
                     "clients wrote those entries after the copy, or have deleted them from Raft since. Keep the \
                      data directory until you know which: {GUIDE}"

@@ -91,7 +91,7 @@ impl Context {
 
     /// Returns the new seal of a `migrate-seal` that waits. Until that ends, members may differ in theirs.
     pub fn find_coming_seal(&self) -> Option<&str> {
-        self.arguments.history.waiting.as_ref()?.new_seal.as_deref()
+        self.inputs.history.waiting.as_ref()?.new_seal.as_deref()
     }
 
     /// True if the run continues without a token. One that started with a token asks for it again.

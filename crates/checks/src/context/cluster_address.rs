@@ -7,7 +7,7 @@ pub use baoctl_core::model::ClusterAddress;
 impl Context {
     /// Returns the cluster that the server joins.
     pub fn cluster(&self) -> Result<&ClusterAddress> {
-        require_cluster(self.cluster_address.as_ref())
+        require_cluster(self.inputs.cluster_address.as_ref())
     }
 }
 

@@ -36,7 +36,7 @@ impl Snapshot {
     /// On another machine the file may be elsewhere.
     #[must_use]
     pub fn with_given_path(mut self, ctx: &Context) -> Self {
-        if let Some(from) = &ctx.snapshot {
+        if let Some(from) = &ctx.inputs.snapshot {
             self.path.clone_from(&from.path);
         }
         self

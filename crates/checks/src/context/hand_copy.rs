@@ -136,7 +136,7 @@ impl Context {
 
     /// Returns the storage whose data counts for this run; `None` if the operator has to say that.
     pub fn choose_store(&self, copy: &HandCopy, store: StorageKind) -> Option<StorageKind> {
-        copy.choose(store, self.arguments.given_up_storage.as_deref())
+        copy.choose(store, self.inputs.given_up_storage.as_deref())
     }
 
     /// Hashes the first member's store on `pebbledb` or Raft as a data directory. Its server may run.

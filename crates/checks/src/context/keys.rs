@@ -34,7 +34,10 @@ pub fn read_keys_file(path: &Path) -> Result<Keys> {
 impl Context {
     /// Finds the source's keys, with the token of the operator's shell if they need it.
     pub async fn find_source_keys(&self) -> Result<Keys> {
-        if self.request.is_some() || self.uses_todays_keys() || self.find_coming_seal().is_some() {
+        if self.inputs.request.is_some()
+            || self.uses_todays_keys()
+            || self.find_coming_seal().is_some()
+        {
             return self.find_any_keys().await;
         }
         let mut keys = self.find_stored_keys().await?;
@@ -44,7 +47,7 @@ impl Context {
         if let Some(made) = self.read_made_token()? {
             keys.token = made;
         }
-        let waiting = self.arguments.history.waiting.as_ref();
+        let waiting = self.inputs.history.waiting.as_ref();
         // Their holders may have removed the file since, and give them themselves.
         if let Some(Ok(new)) = waiting
             .and_then(|it| it.new_shares.as_deref())
@@ -119,7 +122,7 @@ impl Context {
     /// Returns the keys that the operator gave to this process or in the keys file.
     pub fn list_given_keys(&self) -> Vec<Result<Keys>> {
         let given = self.keys_given.clone().map(Ok);
-        let file = self.keys_file.as_deref().map(read_keys_file);
+        let file = self.inputs.keys_file.as_deref().map(read_keys_file);
         given.into_iter().chain(file).collect()
     }
 

@@ -1,7 +1,6 @@
 //! The context of actions and checks: platform, keys, and facts of earlier actions.
 
 mod addresses;
-mod arguments;
 mod auto_seal;
 mod backups;
 mod cluster_address;
@@ -13,6 +12,7 @@ mod estimate;
 mod external;
 mod facts;
 mod hand_copy;
+mod inputs;
 pub mod interrupt;
 mod kept_writes;
 mod keys;
@@ -42,10 +42,6 @@ pub mod token;
 mod unseals;
 
 pub use addresses::{TestedAddresses, UsedAddresses};
-pub use arguments::{
-    ACCEPT, FROM_BACKUP, GONE, IMAGE, LOSE_AUDIT, LOSE_ENTRIES, LOSE_WRITES, LOSE_WRITES_OF,
-    OVERWRITE, RunArguments, RunHistory, TOKEN_OUT, WaitingRun,
-};
 pub use auto_seal::{AutoSeal, AwaitedPromotion};
 pub use backups::{BACKUP_SNAPSHOT, KnownBackup, MEMBER_STORES, RETURN_POINT};
 pub use cluster_address::{ClusterAddress, connect_cluster};
@@ -57,6 +53,10 @@ pub use external::{ConsulPrefix, CountedRows, ExternalStorage, StorageLock};
 pub use facts::*;
 pub(crate) use hand_copy::HandCopy;
 pub use hand_copy::hash_as_files;
+pub use inputs::{
+    FROM_BACKUP, Form, GONE, Input, LOSE_ENTRIES, LOSE_WRITES, LOSE_WRITES_OF, OVERWRITE, Printed,
+    RepositorySource, RunHistory, RunInputs, Sent, SnapshotSource, TOKEN_OUT, WaitingRun,
+};
 pub use interrupt::{CTRL_C, Interrupt};
 pub use keys::{
     KEYS_MISMATCH, Keys, ROOT_TOKEN, UNSEAL_KEY, decode_share, read_keys_file, read_shares,
@@ -82,8 +82,8 @@ pub use request::{
 };
 pub use run_context::{
     ADD_MEMBERS, API_LIMIT, CLUSTER_SNAPSHOT, CONVERTED_DIRECTORY, ChildNamespaces, Context,
-    CopyWaiter, DATA_ACTIONS, JOIN_CLUSTER, KEPT_INPUT, Marker, Readiness, RepositorySource,
-    STORE_KEYS, SnapshotSource, blocking, free_bytes,
+    CopyWaiter, DATA_ACTIONS, JOIN_CLUSTER, KEPT_INPUT, Marker, Readiness, STORE_KEYS, blocking,
+    free_bytes,
 };
 pub use schedule::{FollowedSchedule, ScheduleBranch, ScheduleTask, TriedSchedule};
 pub(crate) use situation::SPARE_BYTES;

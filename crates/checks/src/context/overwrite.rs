@@ -63,7 +63,7 @@ impl Context {
     ///
     /// A new token needs that too: no listener of a member makes one.
     pub fn rewrites_cluster(&self) -> bool {
-        self.is_overwrite() || self.is_repair() && self.arguments.token_out.is_some()
+        self.is_overwrite() || self.is_repair() && self.inputs.token_out.is_some()
     }
 
     /// Returns the file for data that this run gives up. No command removes it.

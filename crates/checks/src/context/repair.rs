@@ -8,7 +8,7 @@ use itertools::Itertools;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::{Context, Error, KnownBackup, Problem, Remedy, Result, RunArguments, bail, ensure};
+use super::{Context, Error, KnownBackup, Problem, Remedy, Result, RunInputs, bail, ensure};
 use baoctl_core::model::{counted, quote};
 use baoctl_storage::StoreLabel;
 
@@ -172,8 +172,8 @@ impl Diagnosis {
     }
 
     /// Returns the store to continue from. Refuses if another server may serve the data, or has more of it.
-    pub fn choose_store(&self, arguments: &RunArguments) -> Result<&MemberStore> {
-        let gone = &arguments.gone;
+    pub fn choose_store(&self, inputs: &RunInputs) -> Result<&MemberStore> {
+        let gone = &inputs.gone;
         let Some(newest) = self.find_newest() else {
             ensure!(
                 !self.members.iter().any(|it| gone.contains(it)),
@@ -187,7 +187,7 @@ impl Diagnosis {
             );
         };
         self.check_one_cluster()?;
-        if let Some(file) = &arguments.backup {
+        if let Some(file) = &inputs.backup {
             let (file, name) = (file.display(), newest.name());
             let has_file = self.stores.iter().any(|it| it.details.backup.is_some());
             ensure!(
@@ -200,7 +200,7 @@ impl Diagnosis {
                 "{name} is no older than {file}: leave out --from-backup"
             );
         }
-        self.check_data(newest, arguments)?;
+        self.check_data(newest, inputs)?;
         let is_open = |it: &&String| self.members.contains(it) && !self.broken.contains_key(*it);
         let voters = newest
             .peers
@@ -213,7 +213,7 @@ impl Diagnosis {
              8201 between them. To give up the data of some, add --gone NAME,NAME"
         );
         self.check_all_can_stop(newest, gone)?;
-        self.check_nothing_is_newer(newest, arguments)?;
+        self.check_nothing_is_newer(newest, inputs)?;
         Ok(newest)
     }
 
@@ -268,7 +268,7 @@ impl Diagnosis {
     }
 
     /// Refuses a store that no server can lead on, or that has damaged entries which the operator has not given up.
-    fn check_data(&self, store: &MemberStore, arguments: &RunArguments) -> Result<()> {
+    fn check_data(&self, store: &MemberStore, inputs: &RunInputs) -> Result<()> {
         let (name, details) = (store.name(), &store.details);
         let is_other = |it: &&MemberStore| it.member != store.member && it.flaw.is_none();
         let has_other = details.backup.is_none() && self.stores.iter().any(|it| is_other(&it));
@@ -294,7 +294,7 @@ impl Diagnosis {
                 problem.describe_task().unwrap_or_default()
             );
         }
-        if details.damaged.is_empty() || arguments.loses_entries {
+        if details.damaged.is_empty() || inputs.loses_entries {
             return Ok(());
         }
         let why = format!(
@@ -308,12 +308,9 @@ impl Diagnosis {
     }
 
     /// Refuses to leave out writes that a backup or the log of a lost member still has.
-    fn check_nothing_is_newer(&self, store: &MemberStore, arguments: &RunArguments) -> Result<()> {
+    fn check_nothing_is_newer(&self, store: &MemberStore, inputs: &RunInputs) -> Result<()> {
         let backup = self.find_newer_backup(store);
-        let Some(newer) = self
-            .describe_newer(store)
-            .filter(|_| !arguments.loses_writes)
-        else {
+        let Some(newer) = self.describe_newer(store).filter(|_| !inputs.loses_writes) else {
             return Ok(());
         };
         let from = backup.map(|it| format!("--from-backup {}", quote(&it.path.to_string_lossy())));
@@ -368,7 +365,7 @@ impl Context {
 
     /// Lists the members whose data the operator has given up.
     pub fn list_gone(&self) -> Vec<String> {
-        self.arguments.gone.clone()
+        self.inputs.gone.clone()
     }
 }
 

@@ -1,11 +1,11 @@
 //! What the operator wants of a cluster on Raft: another version, another seal or other keys.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Context, Error, Keys, ROOT_TOKEN, Result, RunArguments, Snapshot, Source, fact, read_keys_file,
+    Context, Error, Keys, ROOT_TOKEN, Result, RunInputs, Snapshot, Source, fact, read_keys_file,
     read_shares,
 };
 use baoctl_core::journal::State;
@@ -85,7 +85,7 @@ pub struct CheckedCluster {
 pub struct FormerImage(pub String);
 
 /// Returns a change as platforms and Git take it: with its version's image, if the run knows that.
-pub fn name_image(state: &State, given: &RunArguments, change: &ServerChange) -> ServerChange {
+pub fn name_image(state: &State, given: &RunInputs, change: &ServerChange) -> ServerChange {
     let image = if fact::<Source>(state).map(|it| it.version) == change.version {
         fact::<FormerImage>(state).map(|it| it.0)
     } else {
@@ -100,7 +100,7 @@ pub fn name_image(state: &State, given: &RunArguments, change: &ServerChange) ->
 impl Context {
     /// Calls [`name_image`] for this run.
     pub fn name_image(&self, change: &ServerChange) -> ServerChange {
-        name_image(&self.state, &self.arguments, change)
+        name_image(&self.state, &self.inputs, change)
     }
 }
 
@@ -175,19 +175,20 @@ impl Context {
     pub fn request(&self) -> Result<&Request> {
         let why = "this runbook needs the arguments of `baoctl upgrade`, `migrate-seal` or `rotate-keys`: use that \
                    command, with --dry-run to check";
-        self.request.as_ref().ok_or_else(|| Error::refused(why))
+        self.inputs
+            .request
+            .as_ref()
+            .ok_or_else(|| Error::refused(why))
     }
-}
-
-fn first_keys_file(ctx: &Context) -> Option<&Path> {
-    ctx.state.header()?.inputs.get("keys-file").map(Path::new)
 }
 
 impl Context {
     /// Lists the keys of this process, then those of the file that the run began with.
     fn list_keys_of_run(&self) -> Result<Vec<Keys>> {
-        let first = first_keys_file(self).filter(|it| it.is_file());
-        let first = first.map(read_keys_file).filter(Result::is_ok);
+        let first = RunInputs::of_run(&self.state)
+            .keys_file
+            .filter(|it| it.is_file());
+        let first = first.as_deref().map(read_keys_file).filter(Result::is_ok);
         self.list_given_keys().into_iter().chain(first).collect()
     }
 
@@ -204,7 +205,8 @@ impl Context {
                 .any(|it| it.as_encoded_bytes().starts_with(b".."));
             !file.starts_with(&secrets) && !is_mounted
         };
-        let files = [self.keys_file.as_deref(), first_keys_file(self)].into_iter();
+        let first = RunInputs::of_run(&self.state).keys_file;
+        let files = [self.inputs.keys_file.clone(), first].into_iter();
         let files = files.filter_map(|it| it?.canonicalize().ok().filter(is_own));
         let keys = files.filter_map(|it| read_keys_file(&it).ok());
         Keys::of_shares(keys.flat_map(|it| it.shares).collect())

@@ -16,8 +16,8 @@ use super::facts::decode_fact;
 use super::kept_writes::KeptWrites;
 use super::keys::Keys;
 use super::{
-    CheckGroup, ClusterAddress, DataOrigin, Error, Fact, Interrupt, OtherCluster, Result,
-    RunArguments, Source,
+    CheckGroup, DataOrigin, Error, Fact, Interrupt, OtherCluster, Result, RunInputs,
+    SnapshotSource, Source,
 };
 use baoctl_bao::Node;
 use baoctl_core::event::{Event, Level, Observer};
@@ -69,7 +69,6 @@ pub const JOIN_CLUSTER: &str = "join-cluster";
 
 /// The context that actions and checks get from their run.
 #[derive(Clone)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a flag of its own")]
 pub struct Context {
     /// The platform of the target.
     pub platform: Arc<dyn Platform>,
@@ -79,28 +78,10 @@ pub struct Context {
     pub run: Uuid,
     /// Number of voters at the end of the runbook.
     pub replicas: u32,
-    /// The operator's file with the keys, used instead of the release's Secret.
-    pub keys_file: Option<PathBuf>,
     /// Keys that the operator gave to this process only.
     pub keys_given: Option<Keys>,
     /// The token of the operator's shell, for keys that have none.
     pub cli_token: Option<baoctl_bao::CliToken>,
-    /// The operator's snapshot, which is restored instead of a server's data.
-    pub snapshot: Option<SnapshotSource>,
-    /// The cluster that the server joins.
-    pub cluster_address: Option<ClusterAddress>,
-    /// True if the operator agreed to lose the source's data.
-    pub lose_data: bool,
-    /// True if the operator accepts the backup of this run as the only one.
-    pub single_backup: bool,
-    /// True if the Services of a source in another release lead to the new cluster afterwards.
-    pub take_services: bool,
-    /// The `sops` file for the keys of a new, permanent cluster.
-    pub sops_file: Option<PathBuf>,
-    /// The Git repository with the release, which gets its change.
-    pub repository: Option<RepositorySource>,
-    /// What the operator wants of a cluster on Raft.
-    pub request: Option<super::Request>,
     /// The directory of the runbook and its programs.
     pub directory: PathBuf,
     /// The running action's step.
@@ -129,32 +110,12 @@ pub struct Context {
     pub marker: Marker,
     /// Waits for the journal copy; `None` for a run without one.
     pub wait_for_copy: Option<CopyWaiter>,
-    /// The arguments that only one command has.
-    pub arguments: RunArguments,
+    /// The inputs of the run.
+    pub inputs: RunInputs,
     /// Set in a rollback that keeps the writes of clients.
     pub kept_writes: Option<KeptWrites>,
     /// The signals so far. An action that only watches may end at the first one.
     pub interrupt: Interrupt,
-}
-
-/// A snapshot that the operator named.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SnapshotSource {
-    /// Its file.
-    pub path: PathBuf,
-    /// Id of the cluster that it must come from, if that is known.
-    pub cluster_id: Option<String>,
-}
-
-/// A checkout that the operator named.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RepositorySource {
-    /// Its directory.
-    pub path: PathBuf,
-    /// The directory of the release's cluster in it, if it has several.
-    pub cluster: Option<PathBuf>,
-    /// The branch that the run started on, and that its change is for.
-    pub branch: Option<String>,
 }
 
 /// One observation of an awaited condition.
@@ -189,17 +150,8 @@ impl Context {
             source: None,
             run,
             replicas,
-            keys_file: None,
             keys_given: None,
             cli_token: None,
-            snapshot: None,
-            cluster_address: None,
-            lose_data: false,
-            single_backup: false,
-            take_services: false,
-            sops_file: None,
-            repository: None,
-            request: None,
             directory: PathBuf::new(),
             step: String::new(),
             action_index: 0,
@@ -218,7 +170,7 @@ impl Context {
             observer,
             marker: Arc::new(|_| Ok(())),
             wait_for_copy: None,
-            arguments: RunArguments::default(),
+            inputs: RunInputs::default(),
             kept_writes: None,
             interrupt: Interrupt::default(),
         }
@@ -283,7 +235,7 @@ impl Context {
 
     /// Returns the snapshot that the operator named.
     pub fn given_snapshot(&self) -> Result<&SnapshotSource> {
-        let named = self.snapshot.as_ref();
+        let named = self.inputs.snapshot.as_ref();
         named.ok_or_else(|| Error::refused("no snapshot is named: use `baoctl restore FILE`"))
     }
 

@@ -51,7 +51,7 @@ impl VolumeStores {
         // restore or a join leaves its `pebbledb` store there.
         let is_known = |it: &FoundStore| match it.storage {
             StorageKind::Raft => it.directory == own.directory,
-            StorageKind::Pebbledb => ctx.arguments.history.is_moved,
+            StorageKind::Pebbledb => ctx.inputs.history.is_moved,
             StorageKind::File => false,
         };
         others.retain(|it| *it != own && !is_known(it));

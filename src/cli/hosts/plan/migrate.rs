@@ -1,7 +1,7 @@
 //! The migration, its checks and its rollback: the first machine has the data, the others join it.
 
 use super::{CallKind, DRY_RUN, Decision, Flow, Next, Planner, Run, Verb, require_success};
-use crate::cli::hosts::flags::OF_FIRST;
+use crate::cli::hosts::flags::list_of_first;
 use crate::session::{CommandError, Exit};
 use baoctl_actions::operation::{RunKind, command_of};
 use baoctl_checks::context::{Cure, Problem};
@@ -14,8 +14,12 @@ const MIGRATE: &str = command_of(RunKind::Migrate).name;
 const JOIN: &str = command_of(RunKind::Join).name;
 
 /// Lists the flags of a migration that are not for this machine.
-pub(super) const fn list_withheld(at: usize) -> &'static [&'static str] {
-    if at == FIRST { &[] } else { &OF_FIRST }
+pub(super) fn list_withheld(at: usize) -> Vec<&'static str> {
+    if at == FIRST {
+        Vec::new()
+    } else {
+        list_of_first()
+    }
 }
 
 impl Planner<'_> {
@@ -70,7 +74,7 @@ impl Planner<'_> {
             if self.status(at)?.next_to_join() == Next::Start {
                 let mut join = self.plan_join()?;
                 join.extend((!self.request.is_dry_run()).then(|| DRY_RUN.to_owned()));
-                self.run(at, &join, &OF_FIRST)?;
+                self.run(at, &join, &list_of_first())?;
             }
         }
         Ok(())
@@ -202,7 +206,7 @@ impl Planner<'_> {
 
     /// Starts or continues the run of a machine.
     fn advance(&mut self, at: usize) -> Flow {
-        let except = list_withheld(at);
+        let except = &list_withheld(at);
         self.await_run(at, except)?;
         let status = self.status(at)?;
         let next = if at == FIRST {
@@ -291,13 +295,13 @@ impl Planner<'_> {
             }
         }
         let mut all = joined.into_iter().chain([FIRST]);
-        all.try_for_each(|at| self.run(at, &["rollback".to_owned()], list_withheld(at)))
+        all.try_for_each(|at| self.run(at, &["rollback".to_owned()], &list_withheld(at)))
     }
 
     /// Fails unless a machine accepts the dry run of the rollback.
     fn try_rollback(&mut self, at: usize) -> Flow {
         // Only a leader exports, and the first server may not lead until the others have left.
-        let except = [list_withheld(at), &["dry-run", "export", "json"]].concat();
+        let except = [&list_withheld(at)[..], &["dry-run", "export", "json"]].concat();
         let start = ["rollback", DRY_RUN].map(str::to_owned);
         require_success(self.call(at, CallKind::Probe, &start, &except)?)
     }

@@ -3,7 +3,7 @@
 use super::migrate::FIRST;
 use super::restore::RESTORE;
 use super::{Flow, Next, Planner, Run, Verb};
-use crate::cli::hosts::flags::OF_FIRST;
+use crate::cli::hosts::flags::list_of_first;
 use baoctl_checks::context::{GIVE_UP_DATA, GONE, OVERWRITE};
 use baoctl_core::model::UNTIL_ACTION;
 
@@ -40,7 +40,7 @@ impl Planner<'_> {
         self.refuse_flags(&refused, "is not for a restore over several machines")?;
         let until = |kind: &str| format!("--until={UNTIL_ACTION}{kind}");
         let resume = || vec!["resume".to_owned()];
-        let withheld = [&OF_FIRST[..], &[GONE]].concat();
+        let withheld = [&list_of_first()[..], &[GONE]].concat();
         let mut others = self.present.clone();
         others.retain(|it| *it != FIRST);
         if self.request.verb == Verb::Restore {
@@ -101,7 +101,7 @@ impl Planner<'_> {
         for at in self.present.clone() {
             let (run, withheld) = match at {
                 FIRST => (self.status(at)?.run, &[][..]),
-                _ => (self.find_follower(at)?, &OF_FIRST[..]),
+                _ => (self.find_follower(at)?, &list_of_first()[..]),
             };
             if run.is_some_and(|it| it.has_changes || it.finished && !it.rolling_back) {
                 self.run(at, &["rollback".to_owned()], withheld)?;

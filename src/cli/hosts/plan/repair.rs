@@ -7,7 +7,7 @@ use crate::session::{CommandError, Exit};
 use baoctl_actions::operation::{RunKind, command_of};
 use baoctl_checks::context::{
     Diagnosis, EXAMINE_MEMBERS, Error, FROM_BACKUP, GONE, LOSE_ENTRIES, LOSE_WRITES, Problem,
-    Remedy, RunArguments, Situation, Survey, TOKEN_OUT, diagnose,
+    Remedy, RunInputs, Situation, Survey, TOKEN_OUT, diagnose,
 };
 use baoctl_core::model::UNTIL_ACTION;
 
@@ -273,12 +273,12 @@ impl Planner<'_> {
         found.has_leader = at.is_some();
         if at.is_none() {
             let flags = &self.request.flags;
-            let arguments = RunArguments {
+            let arguments = RunInputs {
                 gone: gone.to_vec(),
                 backup: flags.list_values(FROM_BACKUP).first().map(Into::into),
                 loses_writes: flags.has(&[LOSE_WRITES]),
                 loses_entries: flags.has(&[LOSE_ENTRIES]),
-                ..RunArguments::default()
+                ..RunInputs::default()
             };
             let store = found
                 .choose_store(&arguments)

@@ -2,7 +2,7 @@
 
 use super::migrate::FIRST;
 use super::{Flow, Next, Planner, Verb};
-use crate::cli::hosts::flags::OF_FIRST;
+use crate::cli::hosts::flags::list_of_first;
 use crate::cli::hosts::ssh::SENT_SNAPSHOT;
 use baoctl_actions::operation::{RunKind, command_of};
 
@@ -104,7 +104,11 @@ impl Planner<'_> {
             .concat(),
             None => self.plan_join()?,
         };
-        self.run(at, &start, &[&OF_FIRST[..], &["lose-writes"]].concat())
+        self.run(
+            at,
+            &start,
+            &[&list_of_first()[..], &["lose-writes"]].concat(),
+        )
     }
 
     /// Rolls the first machine back. It refuses once it has served, and no other has joined before.

@@ -8,7 +8,7 @@ use itertools::Itertools;
 use serde_json::json;
 
 use super::*;
-use crate::cli::hosts::flags::{ANSWERS, OUTPUT, OWN};
+use crate::cli::hosts::flags::{ANSWERS, OUTPUT, is_sent};
 use crate::cli::{Cli, check_command_line};
 use baoctl_core::model::Reach;
 
@@ -203,7 +203,7 @@ fn each_flag_is_forwarded_consumed_or_refused_in_each_state() {
         let flags = command
             .get_arguments()
             .filter(|it| has_host && !it.is_hide_set());
-        for arg in flags.filter(|it| !OWN.contains(&it.get_long().unwrap_or_default())) {
+        for arg in flags.filter(|it| is_sent(it.get_long().unwrap_or_default())) {
             let Some((flag, matches)) = give(name, arg) else {
                 continue;
             };

@@ -111,7 +111,7 @@ async fn read_old_storage(ctx: &Context) -> Result<Option<CopyContents>> {
 
 /// True if the run's source is in another release, in a database or on another machine, and is there.
 async fn has_unread_source(ctx: &Context) -> Result<bool> {
-    if let Some(cluster) = &ctx.cluster_address {
+    if let Some(cluster) = &ctx.inputs.cluster_address {
         let status = connect_cluster(cluster)?.seal_status().await?;
         return Ok(status.initialized && ctx.state.is_rolling_back());
     }
@@ -234,7 +234,7 @@ impl KeepLastCopies {
             return Some(Descent::Branch(run));
         };
         // Of several machines, the first one has decided.
-        let has_followed = run == ctx.run && ctx.cluster_address.is_some();
+        let has_followed = run == ctx.run && ctx.inputs.cluster_address.is_some();
         match &fate.lost_writes {
             Some(loss) if *loss == LostWrites::kept() => Some(Descent::Settled),
             Some(loss) if loss.export.is_none() => None,

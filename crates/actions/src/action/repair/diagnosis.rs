@@ -80,7 +80,7 @@ async fn open_and_observe(
     let damaged = damaged.map(|it| (it.name, Breakage::DamagedStore));
     let named = gone.into_iter().map(|it| (it, Breakage::NamedGone));
     found.broken = open_members(ctx, &damaged.chain(named).collect(), armed).await?;
-    if 2 * found.broken.len() < found.members.len() && ctx.cluster_address.is_none() {
+    if 2 * found.broken.len() < found.members.len() && ctx.inputs.cluster_address.is_none() {
         let _ = await_leader(ctx).await;
     }
     observe(ctx, armed).await
@@ -150,7 +150,7 @@ async fn replace_leader(
 
 /// Refuses to empty a member that would start with another seal than its leader has: it could not join.
 async fn check_can_join(ctx: &Context, leader: &dyn Node, found: &Diagnosis) -> Result<()> {
-    let waiting = ctx.arguments.history.waiting.as_ref();
+    let waiting = ctx.inputs.history.waiting.as_ref();
     let change = waiting.and_then(|it| Some((it.id, it.new_seal.as_ref()?)));
     let Some(((run, new), name)) = change.zip(found.broken.keys().next()) else {
         return Ok(());
@@ -211,7 +211,7 @@ async fn make_token(ctx: &Context, found: &Diagnosis, armed: &Armed) -> Result<O
     let Some(store) = found.find_newest().filter(|it| is_own && it.flaw.is_none()) else {
         return Ok(None);
     };
-    let is_wanted = ctx.arguments.token_out.is_some();
+    let is_wanted = ctx.inputs.token_out.is_some();
     if !is_wanted
         && (ctx.find_source_keys().await?.has_token()
             || ctx.find_any_keys().await?.shares.is_empty())
@@ -252,7 +252,7 @@ async fn examine_stores(ctx: &Context, found: &mut Diagnosis, armed: &Armed) -> 
 async fn list_held(ctx: &Context) -> Result<Vec<String>> {
     let (mut held, has_waiting) = (
         ctx.platform.find_automation().await?,
-        ctx.arguments.history.waiting.is_some(),
+        ctx.inputs.history.waiting.is_some(),
     );
     held.retain(|it| (it.reconciles || has_waiting) && it.suspended == Some(SuspendedBy::Run));
     Ok(held.iter().map(ToString::to_string).collect())
@@ -267,7 +267,7 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
         ..Diagnosis::default()
     };
     // Former members that start would elect a leader of their own.
-    if ctx.cluster_address.is_some()
+    if ctx.inputs.cluster_address.is_some()
         && !ctx.rewrites_cluster()
         && let Some(leader) = find_leader(ctx).await?
     {
@@ -296,7 +296,7 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
     blame_closed_members(ctx, &mut found).await?;
     let of_leader = add_faults(ctx, &situation, &mut found, armed).await?;
     let leader = match &situation.leader {
-        Some(member) if ctx.cluster_address.is_none() => Some(ctx.node(member)?),
+        Some(member) if ctx.inputs.cluster_address.is_none() => Some(ctx.node(member)?),
         _ if ctx.followers().is_empty() => find_leader(ctx).await?,
         _ => None,
     };
@@ -304,7 +304,7 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
         .leader
         .as_ref()
         .or(members.first().filter(|_| situation.is_served));
-    let summary = if ctx.rewrites_cluster() && ctx.cluster_address.is_some() {
+    let summary = if ctx.rewrites_cluster() && ctx.inputs.cluster_address.is_some() {
         found.rewrites_leader = true;
         "this server gets its data from another machine".to_owned()
     } else if let Some(member) = serving.filter(|_| ctx.rewrites_cluster()) {

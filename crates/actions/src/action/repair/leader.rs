@@ -22,7 +22,7 @@ async fn find_active(ctx: &Context) -> Result<Option<String>> {
 
 /// Returns the leader, or a member that forwards to the leader on another machine.
 pub(super) async fn find_leader(ctx: &Context) -> Result<Option<Arc<dyn Node>>> {
-    let node: Arc<dyn Node> = match (&ctx.cluster_address, find_active(ctx).await?) {
+    let node: Arc<dyn Node> = match (&ctx.inputs.cluster_address, find_active(ctx).await?) {
         (Some(cluster), _) => Arc::new(connect_cluster(cluster)?),
         (None, Some(leader)) => return ctx.node(&leader).map(Some),
         (None, None)

@@ -63,7 +63,7 @@ async fn preview(ctx: &Context) -> Result<()> {
 #[async_trait]
 impl Action for PlanOverwrite {
     fn applies(&self, ctx: &Context) -> bool {
-        ctx.cluster_address.is_none()
+        ctx.inputs.cluster_address.is_none()
     }
 
     fn title(&self, _: &Context) -> String {
@@ -137,7 +137,7 @@ impl Action for GiveUpData {
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let file = ctx.name_overwritten().display().to_string();
-        Ok(calls![if ctx.cluster_address.is_none() => "write {file}"])
+        Ok(calls![if ctx.inputs.cluster_address.is_none() => "write {file}"])
     }
 
     fn describe_consequences(&self, ctx: &Context) -> Vec<String> {
@@ -224,7 +224,7 @@ pub(super) async fn clear_store(ctx: &Context, armed: &Armed) -> Result<Outcome>
 
 /// Returns why clients may have written to the restored data. Of several machines, the first one asks.
 pub(super) async fn find_later_writes(ctx: &Context) -> Result<Option<String>> {
-    if ctx.cluster_address.is_some() || ctx.state.is_restore_received() {
+    if ctx.inputs.cluster_address.is_some() || ctx.state.is_restore_received() {
         return Ok(None);
     }
     let has_served = ctx.state.count_intents("rejoin-members") > 0
@@ -256,7 +256,8 @@ pub(super) async fn return_data(ctx: &Context, armed: &Armed) -> Result<String> 
 /// Ends the outage of a rollback. One machine of several cannot wait for a leader.
 pub(super) async fn await_old_service(ctx: &Context) -> Result<()> {
     let found: Diagnosis = ctx.fact()?;
-    let is_whole = ctx.cluster_address.is_none() && list_lost_machines(ctx, &found).is_empty();
+    let is_whole =
+        ctx.inputs.cluster_address.is_none() && list_lost_machines(ctx, &found).is_empty();
     if is_whole && found.rewrites_leader && await_leader(ctx).await.is_err() {
         ensure!(
             !list_unsealed_members(ctx).await?.is_empty(),

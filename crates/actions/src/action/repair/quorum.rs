@@ -48,7 +48,7 @@ pub(super) async fn save_stores(ctx: &Context, armed: &Armed) -> Result<Outcome>
     if ctx.is_overwrite() && is_recovery(ctx, &found) {
         return overwrite::choose_snapshot(ctx, &found).await;
     }
-    let chosen = is_recovery(ctx, &found).then(|| found.choose_store(&ctx.arguments).cloned());
+    let chosen = is_recovery(ctx, &found).then(|| found.choose_store(&ctx.inputs).cloned());
     let chosen = chosen.transpose()?;
     let given_up = keep_given_up(ctx, &found, chosen.as_ref()).await?;
     let evidence = Evidence::new(describe_stores(&found.stores)).with(&found);

@@ -38,7 +38,7 @@ async fn remove_peer(ctx: &Context, id: &str, keys: &Keys, armed: &Armed) -> Res
 async fn join(ctx: &Context, member: &str, keys: &Keys, armed: &Armed) -> Result<()> {
     ctx.platform.start_server(member, armed).await?;
     let (node, what) = (ctx.node(member)?, format!("{member} to find its leader"));
-    let (node, named) = (node.as_ref(), ctx.cluster_address.clone());
+    let (node, named) = (node.as_ref(), ctx.inputs.cluster_address.clone());
     let limit = named
         .as_ref()
         .map_or(RETRY_JOIN, |_| Duration::from_secs(1));
@@ -104,7 +104,7 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
     }
     // Voters may have restarted since an earlier process.
     if (found.has_leader || ctx.earlier_intents() > 0)
-        && ctx.cluster_address.is_none()
+        && ctx.inputs.cluster_address.is_none()
         && find_leader(ctx).await?.is_none()
     {
         open_members(ctx, &[].into(), armed).await?;

@@ -50,8 +50,8 @@ pub(super) async fn return_to_raft(ctx: &Context, armed: &Armed) -> Result<Optio
 
 /// Gives the old data the lock of its migration again, once its writes are given up and no server has it.
 pub(super) async fn lock_old_data(ctx: &Context, armed: &Armed) -> Result<()> {
-    let (first, migration) = (ctx.first()?, ctx.arguments.history.migration);
-    let Some(run) = migration.filter(|_| ctx.arguments.loses_writes) else {
+    let (first, migration) = (ctx.first()?, ctx.inputs.history.migration);
+    let Some(run) = migration.filter(|_| ctx.inputs.loses_writes) else {
         return Ok(());
     };
     let is_old = |it: &SealStatus| it.storage_type != StorageKind::Raft.name();
@@ -81,7 +81,7 @@ pub(super) async fn restart(ctx: &Context, member: &str, why: &str, armed: &Arme
 
 /// Restarts the members that hang, or that run on the old storage or with an outdated seal.
 pub(super) async fn restart_stuck(ctx: &Context, armed: &Armed) -> Result<()> {
-    let waiting = ctx.arguments.history.waiting.as_ref();
+    let waiting = ctx.inputs.history.waiting.as_ref();
     for it in Survey::observe_servers(ctx).await?.members {
         // A leader with the old seal takes no member with the new one.
         let leads = it.process == ProcessState::Active;

@@ -228,7 +228,7 @@ async fn read_given_backup(ctx: &Context) -> Result<Option<MemberStore>> {
     let copy = ctx.file(GIVEN_SNAPSHOT);
     // Of several machines, one has it.
     let Some(file) = ctx
-        .arguments
+        .inputs
         .backup
         .as_ref()
         .filter(|it| it.is_file() || copy.is_file())
@@ -293,7 +293,7 @@ pub(super) async fn list_backups(
         Err(error) => {
             let why = format!("the scheduled snapshots are not compared with the stores: {error}");
             ensure!(
-                ctx.arguments.loses_writes || ctx.arguments.backup.is_some(),
+                ctx.inputs.loses_writes || ctx.inputs.backup.is_some(),
                 "{why}. One of them may have later writes: correct that, or add --lose-writes"
             );
             ctx.note(Level::Warn, why);

@@ -104,7 +104,7 @@ async fn read_current_leases(ctx: &Context, backup: Backup) -> Result<(Credentia
 ///
 /// `is_readable` is false if the new cluster has just failed to give its entries.
 async fn describe_broken_credentials(ctx: &Context, is_readable: bool) -> Vec<String> {
-    let old = match ctx.request {
+    let old = match ctx.inputs.request {
         Some(_) => find_snapshot(ctx).await.map(|it| it.path),
         None if ctx.is_overwrite() => Ok(ctx.name_overwritten()),
         None => Ok(SealedCopyFiles::of(ctx).snapshot),

@@ -27,7 +27,7 @@ async fn find_leader(ctx: &Context) -> Result<String> {
         "there is no token: set BAO_TOKEN"
     );
     ensure!(
-        ctx.request.is_none() || !ctx.state.is_restore_received(),
+        ctx.inputs.request.is_none() || !ctx.state.is_restore_received(),
         "the members have the snapshot from before the run again"
     );
     let source: Source = ctx.fact()?;
@@ -65,7 +65,7 @@ pub async fn count_lost_writes(ctx: &Context) -> Result<Option<ParityCounts>> {
         ));
     }
     let leader = find_leader(ctx).await?;
-    if ctx.request.is_some() {
+    if ctx.inputs.request.is_some() {
         return Ok(Some(return_point::count_lost_writes(ctx, &leader).await?));
     }
     ensure_sealed_copy(ctx).await?;
@@ -118,7 +118,7 @@ pub async fn export_new_cluster(ctx: &Context, to: &Path) -> Result<u64> {
 
 /// Refuses a rollback while members on other machines would serve the new cluster's data.
 pub async fn check_no_other_members(ctx: &Context) -> Result<()> {
-    if ctx.request.is_some()
+    if ctx.inputs.request.is_some()
         || overwritten::covers_other_machines(ctx)
         || matches!(ctx.platform.cluster_address(), Ok(None))
     {

@@ -33,7 +33,10 @@ pub async fn ask_mounts(ctx: &Context, version: &str) -> Result<Option<MountAnsw
 
 /// Says which namespaces a rollback may seal. Other runs than those with a request have none.
 pub async fn describe_own_seals(ctx: &Context) -> Vec<String> {
-    if !matches!(ctx.request, Some(Request::Version(_) | Request::Seal(..))) {
+    if !matches!(
+        ctx.inputs.request,
+        Some(Request::Version(_) | Request::Seal(..))
+    ) {
         return Vec::new();
     }
     if let Ok((found, ..)) = read_seals(ctx).await {

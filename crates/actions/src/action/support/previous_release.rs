@@ -10,7 +10,7 @@ pub(crate) fn find_pruned_revision(ctx: &Context) -> Option<(&dyn RollbackKeeper
         .platform
         .rollback_keeper()
         .filter(|it| it.prunes_revisions())?;
-    let revision = match ctx.request {
+    let revision = match ctx.inputs.request {
         Some(Request::Keys(_)) => return None,
         Some(_) => ctx.find::<CheckedCluster>()?.settings,
         // A restore that has ended has no rollback.

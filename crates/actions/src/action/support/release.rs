@@ -123,7 +123,7 @@ pub(crate) fn describe_merge(
 
 /// Names the command that resumes Flux or Argo CD, at the end of a sentence.
 pub(crate) fn describe_landing(ctx: &Context) -> String {
-    match &ctx.repository {
+    match &ctx.inputs.repository {
         Some(it) => format!("`baoctl land --repo {}`", quote(&it.path.to_string_lossy())),
         None => "in your checkout, run `baoctl land`".to_owned(),
     }

@@ -73,7 +73,7 @@ pub async fn restart_for_reads(ctx: &Context, keys: &Keys, armed: &Armed) -> Res
 /// Gives the Services of a repaired cluster their endpoints again, if need be by restarts.
 pub async fn cure_services(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<()> {
     // The Services of an unfinished run are as that run needs them.
-    if !ctx.is_repair() || ctx.is_overwrite() || ctx.arguments.history.waiting.is_some() {
+    if !ctx.is_repair() || ctx.is_overwrite() || ctx.inputs.history.waiting.is_some() {
         return Ok(());
     }
     reclaim_services(ctx, armed).await?;

@@ -15,7 +15,7 @@ use baoctl_platform::{SealStage, ServerChange};
 ///
 /// `loses_writes` is true for a rollback that returns to older data.
 pub async fn is_needed(ctx: &Context, loses_writes: bool) -> bool {
-    let is_first = match &ctx.request {
+    let is_first = match &ctx.inputs.request {
         None => return needs_seal_test(ctx).await,
         Some(Request::Keys(_)) => false,
         Some(Request::Version(_)) => {
@@ -30,7 +30,7 @@ pub async fn is_needed(ctx: &Context, loses_writes: bool) -> bool {
 
 /// Starts a scratch node as the rollback would start a member.
 pub async fn run(ctx: &Context, armed: &Armed) -> Result<()> {
-    let tried = match &ctx.request {
+    let tried = match &ctx.inputs.request {
         None => return test_seal_of_source(ctx, armed).await,
         Some(Request::Seal(..)) => try_old_seal(ctx, armed).await,
         Some(_) => {

@@ -185,7 +185,7 @@ async fn open_on_scratch_node(
     };
     let mut contents = ctx.find::<CheckedContents>();
     if let Some(snapshot) = unchecked {
-        let is_wanted = ctx.arguments.token_out.is_some();
+        let is_wanted = ctx.inputs.token_out.is_some();
         if token.is_none() || is_wanted {
             token = make_token_by_recovery(ctx, node, armed).await?;
             ensure!(

@@ -154,7 +154,7 @@ pub async fn keep_newer_copies(ctx: &Context, snapshot: &Path) -> Result<GivenUp
     let newer = list_newer_copies(ctx, snapshot).await?;
     for copy in newer {
         ensure!(
-            ctx.arguments.loses_writes,
+            ctx.inputs.loses_writes,
             "{copy} has writes that the snapshot lacks"
         );
         let names = (1..).map(|it| ctx.name_given_up(&format!("newer-{it}")));

@@ -44,7 +44,7 @@ fn choose(found: &Diagnosis, flags: &str) -> String {
         .into_iter()
         .partition(|it| it.starts_with("lose-"));
     let mut arguments =
-        RunArguments::read(&switches.into_iter().map(|it| (it, String::new())).collect());
+        RunInputs::read(&switches.into_iter().map(|it| (it, String::new())).collect());
     arguments.gone = gone;
     let chosen = found.choose_store(&arguments);
     chosen.map_or_else(

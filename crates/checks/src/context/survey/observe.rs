@@ -119,7 +119,7 @@ impl Survey {
         let members = ctx.platform.members().into_iter();
         Ok(Self {
             members: try_join_all(members.map(|it| MemberSurvey::observe(ctx, it))).await?,
-            cluster_of_runs: ctx.arguments.history.cluster_id.clone(),
+            cluster_of_runs: ctx.inputs.history.cluster_id.clone(),
             is_partial: ctx.platform.stops_sealed_source(),
             is_on_hosts: ctx.platform.stops_sealed_source(),
             ..Self::default()
@@ -128,7 +128,7 @@ impl Survey {
 
     /// Returns the leader, or a server that forwards to the leader on another machine.
     async fn find_spokesman(&mut self, ctx: &Context) -> Result<Option<Arc<dyn Node>>> {
-        if let Some(cluster) = &ctx.cluster_address {
+        if let Some(cluster) = &ctx.inputs.cluster_address {
             let node = connect_cluster(cluster)?;
             self.named_cluster = node.seal_status().await.ok().and_then(|it| it.cluster_id);
             let node: Arc<dyn Node> = Arc::new(node);

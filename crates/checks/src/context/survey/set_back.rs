@@ -16,7 +16,7 @@ pub async fn is_set_back(ctx: &Context) -> Result<bool> {
     if release.storage == StorageKind::Raft {
         return Ok(false);
     }
-    let (first, history) = (ctx.first()?, &ctx.arguments.history);
+    let (first, history) = (ctx.first()?, &ctx.inputs.history);
     let runs = ctx.platform.instance(&first).await?.is_some();
     let status = if runs {
         ctx.node(&first)?.seal_status().await.ok()
@@ -58,7 +58,7 @@ pub async fn is_set_back(ctx: &Context) -> Result<bool> {
 /// True if runs on another first volume have left a cluster, and this very release was on Raft.
 async fn has_left_raft(ctx: &Context) -> bool {
     let repairs = ctx.platform.repairs();
-    match repairs.filter(|_| ctx.arguments.history.cluster_id.is_some()) {
+    match repairs.filter(|_| ctx.inputs.history.cluster_id.is_some()) {
         Some(repairs) if ctx.platform.has_controller() => {
             let plan = repairs.plan_return_to_raft().await;
             plan.is_ok_and(|it| it.replicas.is_some())
