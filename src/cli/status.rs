@@ -18,8 +18,8 @@ use baoctl_actions::action::STOP_OTHER_CLUSTER;
 use baoctl_actions::runbook::Loaded;
 use baoctl_checks::context::RunInputs;
 use baoctl_checks::context::{
-    Diagnosis, NO_FILE_STORAGE, Remedy, SealedSource, Source, Survey, VolumeStores, check_facts,
-    diagnose, is_set_back, lacks_file_storage,
+    Diagnosis, NO_FILE_STORAGE, SealedSource, Source, Survey, VolumeStores, check_facts, diagnose,
+    is_set_back, lacks_file_storage,
 };
 use baoctl_core::journal::{self, State};
 use baoctl_core::model::{Mode, StorageKind};
@@ -334,16 +334,10 @@ fn describe_phase(target: &OpenTarget, status: &Status, state: &State) -> String
         None if state.is_rolling_back() => (" during the rollback", "rollback"),
         None if state.is_refused() => (" by its checks, and blocks no other command", "resume"),
         None if is_source_unsealed(state, &status.members) => ("", "rollback"),
-        None if needs_rollback(state) => ("", "rollback"),
+        None if state.needs_rollback() => ("", "rollback"),
         None => ("", "resume"),
     };
     format!("stopped{during}; next: `{}`", target.command(next))
-}
-
-/// True if the run stopped in its outage for a reason that `resume` would meet again.
-fn needs_rollback(state: &State) -> bool {
-    let error = state.last_error().filter(|_| state.is_in_outage());
-    error.is_some_and(|it| Remedy::RollBack.is_named_in(it))
 }
 
 /// True if something else has unsealed the source that the run sealed: the run cannot continue.

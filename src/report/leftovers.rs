@@ -6,16 +6,17 @@ use itertools::Itertools;
 
 use baoctl_actions::action::cleanup::COPIES;
 use baoctl_actions::action::last_writes::last_export;
-use baoctl_actions::action::{IN_REPOSITORY, OUTPUT_DIRECTORY, RETURN_POINT, RETURN_REPOSITORY};
+use baoctl_actions::action::{OUTPUT_DIRECTORY, RETURN_POINT, RETURN_REPOSITORY};
 use baoctl_actions::operation;
 use baoctl_actions::runbook::{Loaded, ManualStep, Step};
 use baoctl_checks::context::{
-    BackupJobs, FollowedSchedule, KeptSnapshot, LostData, RunInputs, Source, StoppedCluster,
-    SuspendedReconcilers, SyncedClients, TestedAddresses, UnkeptRevision, VerifiedBackups,
-    VerifiedKeys, fact,
+    BackupJobs, FollowedSchedule, InRepository, KeptSnapshot, LostData, RunInputs, Source,
+    StoppedCluster, SuspendedReconcilers, SyncedClients, TestedAddresses, UnkeptRevision,
+    VerifiedBackups, VerifiedKeys, fact,
 };
-use baoctl_core::event::{KEPT, RolledBack, TASK};
+use baoctl_core::event::RolledBack;
 use baoctl_core::journal::{RETURN_TO_SOURCE, State};
+use baoctl_core::model::Remark;
 use baoctl_core::model::{ActionStatus, Mode, quote};
 use baoctl_machine::host::find_changed_file;
 
@@ -49,7 +50,7 @@ pub fn describe_rollback(
 }
 
 /// Lists leftovers and manual steps, a sentence each, the most urgent first.
-pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
+pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<Remark> {
     let Some(header) = state.header() else {
         return Vec::new();
     };
@@ -78,14 +79,14 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
         leftovers.extend(
             fact::<FollowedSchedule>(state)
                 .map(|it| it.0)
-                .filter(|it| it.starts_with(TASK)),
+                .filter(Remark::is_task),
         );
     } else if !state.is_cleaning_up() && has_files_aside {
         let aside = "Raft files that were moved aside on their volumes, until `baoctl cleanup` \
                      removes them";
-        leftovers.push(aside.to_owned());
+        leftovers.push(aside.into());
     } else if !state.is_rolling_back() {
-        leftovers.extend(operation.lasting_task(state).map(str::to_owned));
+        leftovers.extend(operation.lasting_task(state));
     }
     if let Some(verified) = fact::<VerifiedKeys>(state).filter(|_| !state.is_rolling_back()) {
         leftovers.splice(..0, verified.tasks);
@@ -93,48 +94,53 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<String> {
     let is_unaudited = fact::<Source>(state).is_some_and(|it| it.without_audit);
     if is_unaudited && RunInputs::of_run(state).loses_audit && !state.is_rolling_back() {
         let task = "nothing is audited any more: add an `audit` stanza, and restart each member";
-        leftovers.insert(0, format!("{TASK}{task}"));
+        leftovers.insert(0, Remark::task(task));
     }
     if let Some(tested) = fact::<TestedAddresses>(state).filter(|_| !state.is_cleaning_up()) {
         let problems = tested.list_problems();
         leftovers.splice(
             undone..undone,
-            problems.map(|(_, it)| format!("to do: {} ({})", it.message, it.hint)),
+            problems.map(|(_, it)| Remark::task(format!("{} ({})", it.message, it.hint))),
         );
     }
     let export = state.lost_writes().and_then(|it| it.export.as_deref());
     if let Some(last) = export.map(last_export).filter(|it| it.is_file()) {
         let last = last.display();
-        let task =
-            format!("to do: read the lost writes from {last}, which has more than the export");
+        let task = Remark::task(format!(
+            "read the lost writes from {last}, which has more than the export"
+        ));
         leftovers.insert(0, task);
     }
-    leftovers.extend(export.map(|it| format!("what clients wrote since, in {}", it.display())));
-    leftovers.extend(fact::<KeptSnapshot>(state).map(|it| it.0));
+    leftovers
+        .extend(export.map(|it| format!("what clients wrote since, in {}", it.display()).into()));
+    leftovers.extend(fact::<KeptSnapshot>(state).map(|it| it.0.into()));
     if !copies.is_empty() {
         let directory = directory.display();
-        leftovers.push(format!(
-            "{KEPT}encrypted copies of the data in {directory}: {copies}"
-        ));
+        leftovers.push(Remark::kept(format!(
+            "encrypted copies of the data in {directory}: {copies}"
+        )));
     }
     let output = directory.join(OUTPUT_DIRECTORY);
     if output.is_dir() {
-        leftovers.push(format!(
-            "output of the runbook's programs, which may hold secrets, in {}",
-            output.display()
-        ));
+        leftovers.push(
+            format!(
+                "output of the runbook's programs, which may hold secrets, in {}",
+                output.display()
+            )
+            .into(),
+        );
     }
     if header.target.platform == "kubernetes" && !state.is_cleaning_up() {
         let lock = "Lease and journal copy in the namespace, until `baoctl cleanup` removes them";
-        leftovers.push(format!("{KEPT}{lock}"));
+        leftovers.push(Remark::kept(lock));
         let values = "values that you saved after the run are outdated: do not deploy them";
-        leftovers.extend(state.lost_writes().map(|_| values.to_owned()));
+        leftovers.extend(state.lost_writes().map(|_| values.into()));
     }
     leftovers
 }
 
 /// Lists the tasks that a rollback has left, but for those that `land` has done since.
-fn list_tasks_of_undos(state: &State) -> Vec<String> {
+fn list_tasks_of_undos(state: &State) -> Vec<Remark> {
     let undos = state.undo_summaries();
     let has_landed = undos.iter().any(|it| it.0 == RETURN_TO_SOURCE);
     let of_git = ["suspend-automation", RETURN_REPOSITORY];
@@ -143,30 +149,24 @@ fn list_tasks_of_undos(state: &State) -> Vec<String> {
         .filter(|it| !has_landed || !of_git.contains(&&*it.0));
     // Git is undone last, and its task comes before those that need the merge.
     let summaries = open.rev().map(|it| it.1.clone());
-    summaries
-        .filter(|it| it.starts_with(TASK))
-        .unique()
-        .collect()
+    summaries.filter(Remark::is_task).unique().collect()
 }
 
 /// Returns the result of the run's commit to Git, if it had a repository.
 pub(super) fn find_commit(state: &State) -> Option<&str> {
     let mut results = state.results_of("write-repository");
-    Some(
-        &results
-            .find(|it| it.status != ActionStatus::NotApplicable)?
-            .summary,
-    )
+    let result = results.find(|it| it.status != ActionStatus::NotApplicable)?;
+    Some(&result.summary.text)
 }
 
 /// Returns the task of a run whose source took writes that the new cluster lacks.
-pub(crate) fn find_missed_writes(state: &State) -> Option<String> {
+pub(crate) fn find_missed_writes(state: &State) -> Option<Remark> {
     let mut summaries = state.results_of("replace-source").map(|it| &it.summary);
-    summaries.find(|it| it.starts_with(TASK)).cloned()
+    summaries.find(|it| it.is_task()).cloned()
 }
 
 /// Lists the leftovers and manual steps of a run that was not rolled back.
-fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
+fn list_migration_leftovers(state: &State, platform: &str) -> Vec<Remark> {
     // Manual steps from before the outage are done.
     let is_after_outage = |step: &&Step| {
         let result = state.result(&step.id, 0);
@@ -183,50 +183,51 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<String> {
     let manual = manual
         .filter(|it| **it != ManualStep::UpdateGit || committed.is_none())
         .filter_map(|step| step.instruction(platform))
-        .map(|instruction| format!("to do: {instruction}"));
+        .map(|instruction| Remark::task(instruction));
     // Writes that the new cluster lacks come first.
     let missed = find_missed_writes(state).into_iter();
-    let mut leftovers: Vec<String> = missed.chain(manual).collect();
+    let mut leftovers: Vec<Remark> = missed.chain(manual).collect();
     let has_landed = state.results_of(RETURN_TO_SOURCE).next().is_some();
-    let branch = committed.filter(|it| *it != IN_REPOSITORY && !has_landed);
-    leftovers.extend(branch.map(|it| format!("{TASK}the change in Git: {it}")));
+    let branch = committed.filter(|_| fact::<InRepository>(state).is_none() && !has_landed);
+    leftovers.extend(branch.map(|it| Remark::task(format!("the change in Git: {it}"))));
     let previous = fact(state).filter(|_| platform == "host");
     leftovers.extend(previous.as_ref().and_then(find_changed_file).map(|file| {
-        format!("to do: put the changed {file} into its source (Git, Ansible, a template): with the old file the server does not find its data. Print it with `sudo cat {}`", quote(file))
+        Remark::task(format!("put the changed {file} into its source (Git, Ansible, a template): with the old file the server does not find its data. Print it with `sudo cat {}`", quote(file)))
     }));
     let downgrade = fact::<Source>(state).and_then(|it| it.downgrade);
     leftovers.extend(downgrade.map(|version| {
-        format!("to do: the release now runs OpenBao {version}. Read `baoctl docs rescue` before you upgrade it again")
+        Remark::task(format!("the release now runs OpenBao {version}. Read `baoctl docs rescue` before you upgrade it again"))
     }));
     leftovers.extend(fact::<UnkeptRevision>(state).and_then(|it| it.0));
     let suspended: Option<SuspendedReconcilers> = fact(state).filter(|_| !has_landed);
     leftovers.extend(suspended.into_iter().flat_map(|it| it.reminders));
     if state.count_intents("back-up-volume") > 0 {
         let backup = "the backup of the volume by Velero or a VolumeSnapshot, named after the run: delete it yourself";
-        leftovers.push(backup.to_owned());
+        leftovers.push(backup.into());
     }
     let synced: Option<SyncedClients> = fact(state);
     let problems = synced.into_iter().flat_map(|it| it.problems);
     let jobs = fact::<BackupJobs>(state).unwrap_or_default().problems;
     let snapshots = fact::<VerifiedBackups>(state).unwrap_or_default().problems;
     let backups = jobs.into_iter().chain(snapshots);
-    leftovers.extend(backups.map(|it| format!("to do: {it}")));
+    leftovers.extend(backups.map(Remark::task));
     let has_moved = state.count_intents("switch-to-raft") > 0;
     let has_no_jobs = fact::<BackupJobs>(state).is_none();
     if has_moved && has_no_jobs && ["kubernetes", "host"].contains(&platform) {
-        let offer = "to do: unless a job saves snapshots, set one up: `baoctl backup --schedule`";
-        leftovers.push(offer.to_owned());
+        let offer =
+            Remark::task("unless a job saves snapshots, set one up: `baoctl backup --schedule`");
+        leftovers.push(offer);
     }
     leftovers.extend(problems.map(|(client, problem)| {
-        format!("to do: find out why {client} is not healthy: {problem}")
+        Remark::task(format!("find out why {client} is not healthy: {problem}"))
     }));
     if let Some(file) = fact::<StoppedCluster>(state).and_then(|it| it.snapshot) {
         leftovers.push(format!(
             "what the cluster held that the run stopped, in {}: `baoctl docs rescue` says how to \
              read it. Keep its keys: if the run has stashed one, `baoctl cleanup` deletes that",
             file.display()
-        ));
+        ).into());
     }
-    leftovers.extend(fact::<LostData>(state).map(|lost| lost.describe()));
+    leftovers.extend(fact::<LostData>(state).map(|lost| lost.describe().into()));
     leftovers
 }

@@ -82,8 +82,12 @@ impl Log {
                     ActionStatus::Done => format!("done in {}", text::format_seconds(*seconds)),
                     status => theme::describe_action(*status).to_owned(),
                 };
-                let colon = if summary.is_empty() { "" } else { ": " };
-                let done = format!("{}: {how}{colon}{}", escape(title), escape(summary));
+                let colon = if summary.text.is_empty() { "" } else { ": " };
+                let done = format!(
+                    "{}: {how}{colon}{}",
+                    escape(title),
+                    escape(&summary.to_string())
+                );
                 self.add_action(at, &done);
             }
             Record::Failed { action, why } | Record::Refused { action, why } => {

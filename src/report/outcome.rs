@@ -95,9 +95,9 @@ fn write_rollback(out: &mut String, end: &RolledBack, failure: Option<&Failure>)
     write_list(out, "Leftovers", &end.leftovers);
 }
 
-fn write_list(out: &mut String, heading: &str, items: &[String]) {
-    let item = |it: &String| format!("- {}\n", escape(it));
-    let lines: String = items.iter().map(item).collect();
+fn write_list(out: &mut String, heading: &str, items: &[impl ToString]) {
+    let item = |it: String| format!("- {}\n", escape(&it));
+    let lines: String = items.iter().map(|it| item(it.to_string())).collect();
     write_section(out, &format!("\n### {heading}\n"), &lines);
 }
 

@@ -35,7 +35,7 @@ fn result(step: &str, action: usize, kind: &str, status: ActionStatus) -> Record
         action: ActionId::new(step, action, kind),
         status,
         seconds: 1.0,
-        summary: format!("effect of {kind}"),
+        summary: format!("effect of {kind}").into(),
         facts: BTreeMap::new(),
         serves_clients: false,
     }
@@ -61,6 +61,7 @@ fn write_journal(directory: &Path, records: Vec<Record>) -> PathBuf {
 
 fn disk_full() -> Failure {
     Failure {
+        needs_rollback: false,
         step: Some("backup".to_owned()),
         message: "1 of 23 checks failed: space-run-directory".to_owned(),
         checks: vec![Finding {
@@ -111,11 +112,11 @@ fn finished_rehearsal_has_no_leftovers() {
         ActionStatus::AlreadyDone,
     );
     journal.append(lock).unwrap();
-    assert_eq!(list_leftovers(journal.state(), &path), Vec::<String>::new());
+    assert_eq!(list_leftovers(journal.state(), &path), []);
     std::fs::write(directory.path().join("final.tar"), "").unwrap();
     let leftovers = list_leftovers(journal.state(), &path);
     assert!(
-        leftovers[0].contains("the old data directory"),
+        leftovers[0].text.contains("the old data directory"),
         "{leftovers:?}"
     );
 }

@@ -39,6 +39,7 @@ pub(super) fn describe_failure(
         changed: describe_changes(&session.plan_of_run(engine), state),
         next: next_commands(session, engine, state, error, exit),
         exit_code: exit.code(),
+        needs_rollback: error.remedy() == Remedy::RollBack,
     };
     (failure, exit)
 }

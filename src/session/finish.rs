@@ -301,6 +301,7 @@ impl RunSession {
 /// Shows an error as an event, and returns its exit code.
 pub(crate) fn show_error(host: &Host, error: CommandError) -> Exit {
     host.observe(&Event::Failed(Failure {
+        needs_rollback: false,
         step: None,
         message: error.message,
         checks: Vec::new(),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::{RunOptions, TargetFlags, join_flags};
 use baoctl_checks::context::Request;
-use baoctl_core::event::{Event, Observer, RolledBack, Summary, TASK};
+use baoctl_core::event::{Event, Observer, RolledBack, Summary};
 use baoctl_core::model::{Finding, Invocation};
 
 /// Passes events on with whole commands.
@@ -25,8 +25,8 @@ impl Observer for WholeCommands {
             Event::Failed(failure) => failure.checks.iter_mut().for_each(complete_hint),
             Event::Summary(Summary { leftovers, .. })
             | Event::RolledBack(RolledBack { leftovers, .. }) => {
-                for task in leftovers.iter_mut().filter(|it| it.starts_with(TASK)) {
-                    complete(task, 1);
+                for task in leftovers.iter_mut().filter(|it| it.is_task()) {
+                    complete(&mut task.text, 1);
                 }
             }
             _ => {}

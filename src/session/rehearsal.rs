@@ -46,7 +46,7 @@ pub async fn show_action<T, E>(
         action: action.to_owned(),
         status: ActionStatus::Done,
         seconds: started.elapsed().as_secs_f64(),
-        summary,
+        summary: summary.into(),
     });
     Ok(value)
 }

@@ -285,7 +285,10 @@ pub(super) fn format_result(summary: &Summary, theme: Theme) -> Line {
 /// Says how a finished run ended, the most important part first. Its report has the details too.
 pub(super) fn format_summary(summary: &Summary, theme: Theme, is_detailed: bool) -> Vec<Line> {
     let rows = list_summary_rows(summary, theme, is_detailed).into_iter();
-    let leftovers = summary.leftovers.iter().map(|it| ("remaining", it.into()));
+    let leftovers = summary
+        .leftovers
+        .iter()
+        .map(|it| ("remaining", it.to_string().into()));
     let mut lines = vec![format_result(summary, theme)];
     lines.extend(format_rows(
         rows.map(|it| (it.label, it.text)).chain(leftovers),
@@ -384,7 +387,7 @@ pub(super) fn format_rollback(end: &RolledBack, theme: Theme, page: Option<Page<
     let outage = |seconds| text::format_outage(seconds, end.outage_at_least).into();
     rows.extend(end.outage_seconds.map(|it| ("outage", outage(it))));
     let leftovers = end.leftovers.iter().filter(|_| page.is_none());
-    rows.extend(leftovers.map(|it| ("remaining", it.into())));
+    rows.extend(leftovers.map(|it| ("remaining", it.to_string().into())));
     lines.extend(format_rows(rows));
     lines.extend(
         page.into_iter()

@@ -86,7 +86,12 @@ impl Fold {
             }
             Event::Summary(summary) => {
                 let mut warnings = self.last_warnings.take().unwrap_or_default();
-                warnings.retain(|(text, _)| !summary.leftovers.iter().any(|it| it.contains(text)));
+                warnings.retain(|(text, _)| {
+                    !summary
+                        .leftovers
+                        .iter()
+                        .any(|it| it.to_string().contains(text))
+                });
                 self.details.clear();
                 warnings
                     .into_iter()

@@ -14,7 +14,8 @@ use super::sink::{Clock, format_time};
 use super::summary::{Page, format_brief_summary};
 use super::theme::{self, Role, Theme};
 use super::{blocks, text};
-use baoctl_core::event::{Event, Level, Plan, Summary, TASK};
+use baoctl_core::event::{Event, Level, Plan, Summary};
+use baoctl_core::model::Remark;
 use baoctl_core::model::{ActionStatus, CheckStatus, Finding, Mode, StepStatus, counted};
 
 /// Time after which a log says that an action has started. Most have ended by then.
@@ -46,7 +47,7 @@ pub(super) struct Renderer {
     /// The flags that name the target.
     flags: String,
     /// The tasks that were left for the last screen.
-    tasks: Vec<String>,
+    tasks: Vec<Remark>,
     fold: Option<Fold>,
     changes: Option<PlannedChanges>,
 }
@@ -330,12 +331,12 @@ impl Renderer {
                 // Dropping it removes its bar.
                 let title = index.map_or(action.clone(), |index| self.running.remove(index).title);
                 // The last screen lists the tasks.
-                let is_task = self.page().is_some() && summary.starts_with(TASK);
+                let is_task = self.page().is_some() && summary.is_task();
                 let summary = if is_task {
                     self.tasks.push(summary.clone());
                     "see the tasks at the end"
                 } else {
-                    summary
+                    &summary.to_string()
                 };
                 let line = finished_action(&id, title, (*status, *seconds), summary, theme);
                 vec![match status {

@@ -3,8 +3,8 @@
 use super::blocks::{format_rows, list_summary_rows};
 use super::line::{Line, Text};
 use super::theme::{Role, Theme};
-use baoctl_core::event::{ADVICE, KEPT, Summary, TASK};
-use baoctl_core::model::{Invocation, list_commands};
+use baoctl_core::event::Summary;
+use baoctl_core::model::{Invocation, Remark, RemarkKind};
 
 /// Lines of a screen, without that of the shell's prompt.
 pub(super) const SCREEN: usize = 23;
@@ -87,19 +87,17 @@ fn merge_short_parts(parts: &[(String, f64)]) -> Vec<(String, f64)> {
     parts
 }
 
-fn list_advice(leftovers: &[String]) -> Vec<&str> {
-    let advice = leftovers.iter().filter_map(|it| it.strip_prefix(ADVICE));
-    advice.flat_map(|it| it.split("; ")).collect()
+fn list_advice(leftovers: &[Remark]) -> Vec<&str> {
+    leftovers.iter().flat_map(Remark::list_advice).collect()
 }
 
 /// Lists the remarks, then the numbered tasks. The files of the run are for the report.
-pub(super) fn format_leftovers(leftovers: &[String], page: Page<'_>) -> Vec<Line> {
-    let is_remark = |it: &&String| ![TASK, KEPT, ADVICE].iter().any(|mark| it.starts_with(mark));
-    let remarks = leftovers.iter().filter(is_remark);
+pub(super) fn format_leftovers(leftovers: &[Remark], page: Page<'_>) -> Vec<Line> {
+    let remarks = leftovers.iter().filter(|it| it.kind == RemarkKind::Plain);
     let mut lines: Vec<Line> = remarks
-        .flat_map(|it| format_rows([("note", it.into())]))
+        .flat_map(|it| format_rows([("note", it.text.as_str().into())]))
         .collect();
-    let tasks = leftovers.iter().filter_map(|it| it.strip_prefix(TASK));
+    let tasks = leftovers.iter().filter(|it| it.is_task());
     for (number, task) in (1..).zip(tasks) {
         if number == 1 {
             lines.push(Line::for_terminal_only("", Text::new(Role::Strong, "To do:")).after_gap());
@@ -116,11 +114,14 @@ pub(super) fn format_leftovers(leftovers: &[String], page: Page<'_>) -> Vec<Line
 }
 
 /// Returns the text of a task, and its first command with the flags of the target.
-fn split_command(task: &str, flags: &str) -> (String, Option<String>) {
-    let Some((_, command)) = list_commands(task).next() else {
-        return (task.to_owned(), None);
+fn split_command(task: &Remark, flags: &str) -> (String, Option<String>) {
+    let Some(command) = task.command() else {
+        return (task.text.clone(), None);
     };
-    let text = task.strip_suffix(&format!(" `{command}`")).unwrap_or(task);
+    let text = task
+        .text
+        .strip_suffix(&format!(" `{command}`"))
+        .unwrap_or(&task.text);
     // Within the sentence, the target would only be said twice.
     let short = command.split_once(flags).filter(|_| !flags.is_empty());
     let short = short
@@ -158,18 +159,16 @@ mod tests {
                 Some("baoctl docs keys".to_owned()),
             ),
             (
-                "move until `baoctl cleanup`",
-                "move until `baoctl cleanup`",
-                None,
-            ),
-            (
-                "merge it before `baoctl land`. Read it with `git show b`",
-                "merge it before `baoctl land`. Read it with",
+                "merge it before you run `land`. Read it with `git show b`",
+                "merge it before you run `land`. Read it with",
                 Some("git show b".to_owned()),
             ),
             ("hand out `keys.json`", "hand out `keys.json`", None),
         ] {
-            assert_eq!(split_command(task, " -n v"), (text.to_owned(), command));
+            assert_eq!(
+                split_command(&Remark::task(task), " -n v"),
+                (text.to_owned(), command)
+            );
         }
     }
 }

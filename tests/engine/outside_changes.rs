@@ -417,7 +417,7 @@ fn client_writes_before_comparison_are_no_difference() {
             }
             let output = lab.process(&Arc::new(Faults::none())).await.message();
             let told = lab.records().into_iter().any(|record| {
-                matches!(record, Record::Result { summary, .. } if summary.contains(words))
+                matches!(record, Record::Result { summary, .. } if summary.text.contains(words))
             });
             let as_wanted = output.contains(words) || output.contains("Finished") && told;
             assert!(as_wanted, "{key}: {output}");

@@ -120,7 +120,7 @@ fn every_event() -> Vec<Event> {
             action: action(),
             status: ActionStatus::AlreadyDone,
             seconds: 0.5,
-            summary: "as of 11:58".to_owned(),
+            summary: "as of 11:58".into(),
         },
         Event::StepFinished {
             step: step(),
@@ -144,6 +144,7 @@ fn every_event() -> Vec<Event> {
             why: "no raft files".to_owned(),
         },
         Event::Failed(Failure {
+            needs_rollback: false,
             step: Some(step()),
             message: "no".to_owned(),
             checks: vec![full()],
@@ -156,7 +157,7 @@ fn every_event() -> Vec<Event> {
             why: "the outage is longer than the 5s that were agreed to".to_owned(),
             outage_seconds: Some(7.5),
             outage_at_least: None,
-            leftovers: vec!["raft files that were moved aside".to_owned()],
+            leftovers: vec!["raft files that were moved aside".into()],
         }),
         crate::scene::summary(),
         Event::Asked {

@@ -167,7 +167,7 @@ fn end(step: &str, action: &str, status: ActionStatus, seconds: f64, summary: &s
         action: action.to_owned(),
         status,
         seconds,
-        summary: summary.to_owned(),
+        summary: summary.into(),
     }
 }
 
@@ -388,8 +388,7 @@ pub fn summary() -> Event {
             step("init", StepStatus::Skipped, 0.0),
         ],
         leftovers: vec![
-            "the old data directory on the volume of openbao-0: `baoctl rollback` needs it, `baoctl cleanup` removes it"
-                .to_owned(),
+            "the old data directory on the volume of openbao-0: `baoctl rollback` needs it, `baoctl cleanup` removes it".into(),
         ],
         report: "/home/ops/.local/state/baoctl/openbao-prod/2026-03-01-1f0c.md".to_owned(),
         journal: "/home/ops/.local/state/baoctl/openbao-prod/2026-03-01-1f0c.journal".to_owned(),
@@ -443,6 +442,7 @@ async fn fail(output: &Output) {
     ));
     pause(300).await;
     say(Event::Failed(Failure {
+needs_rollback: false,
         step: Some("join".to_owned()),
         checks: Vec::new(),
         message: "openbao-1 did not join within 2 min: port 8201 of openbao-0 is not reachable from it".to_owned(),

@@ -137,10 +137,29 @@ pub(crate) fn translate_record(record: &mut Value, has_data: bool) {
             rename(fields, names);
         }
     }
+    translate_sentences(record);
     if record["facts"]["snapshot"]["audited"] == false
         && let Some(Value::Object(source)) = record.pointer_mut("/facts/source")
     {
         source.insert("without_audit".to_owned(), true.into());
+    }
+}
+
+/// Adds the fields that releases up to bc671fc0 had only in a sentence.
+fn translate_sentences(record: &mut Value) {
+    let hint = "Nothing is lost: `baoctl rollback` returns to the old storage";
+    if record["record"] == "stopped"
+        && record["message"]
+            .as_str()
+            .is_some_and(|it| it.contains(hint))
+    {
+        record["needs_rollback"] = true.into();
+    }
+    if record["kind"] == "write-repository"
+        && record["summary"] == "the repository has it"
+        && let Some(Value::Object(facts)) = record.get_mut("facts")
+    {
+        facts.insert("in-repository".to_owned(), true.into());
     }
 }
 
@@ -221,6 +240,19 @@ mod tests {
         translate_topology(&mut topology);
         let history = json!([{"switch": null}, {"switch": {"isolated": true}}]);
         assert_eq!(topology["history"], history);
+    }
+
+    #[test]
+    fn earlier_sentences_become_fields() {
+        let message = "the seal failed. Nothing is lost: `baoctl rollback` returns to the old storage with its current data";
+        for (message, needs_rollback) in [(message, json!(true)), ("it failed", Value::Null)] {
+            let mut record = json!({"record": "stopped", "message": message});
+            translate_record(&mut record, false);
+            assert_eq!(record["needs_rollback"], needs_rollback);
+        }
+        let mut record = json!({"record": "result", "kind": "write-repository", "summary": "the repository has it"});
+        translate_record(&mut record, true);
+        assert_eq!(record["facts"], json!({"in-repository": true}));
     }
 
     #[test]

@@ -14,6 +14,7 @@ use baoctl_checks::context::{self, Context, Readiness};
 use baoctl_checks::contract::{Evidence, Observation, Outcome};
 use baoctl_core::event::Event;
 use baoctl_core::journal::{Phase, Record};
+use baoctl_core::model::Remark;
 use baoctl_core::model::{ActionStatus, Impact};
 
 /// Tries of an observation, of an undo, and of an action. More of them do not help.
@@ -47,10 +48,10 @@ impl Engine<'_> {
                 ctx.add_facts(evidence.facts);
                 (ActionStatus::AlreadyDone, evidence.summary)
             }
-            Observation::NotApplicable(why) => (ActionStatus::NotApplicable, why),
+            Observation::NotApplicable(why) => (ActionStatus::NotApplicable, why.into()),
             Observation::Pending | Observation::Redo(_) => {
                 *is_observing &= !is_own && action.impact == Impact::Read;
-                (ActionStatus::WouldRun, String::new())
+                (ActionStatus::WouldRun, Remark::default())
             }
             Observation::Conflict(why) => return Err(action.conflict(why)),
         };
@@ -353,14 +354,14 @@ impl Engine<'_> {
         action: &StepAction,
         status: ActionStatus,
         started: Instant,
-        summary: &str,
+        summary: &Remark,
     ) {
         self.observer.observe(&Event::ActionFinished {
             step: action.step.clone(),
             action: action.kind.to_owned(),
             status,
             seconds: started.elapsed().as_secs_f64(),
-            summary: summary.to_owned(),
+            summary: summary.clone(),
         });
     }
 }

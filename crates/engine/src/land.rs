@@ -22,8 +22,11 @@ impl Engine<'_> {
             let ctx = self.context(action);
             match self.observe_state(action, &ctx, 1).await? {
                 Observation::Pending => {}
-                Observation::Done(Evidence { summary: why, .. })
-                | Observation::NotApplicable(why)
+                Observation::Done(Evidence { summary, .. }) => {
+                    self.note(Level::Info, summary.to_string());
+                    continue;
+                }
+                Observation::NotApplicable(why)
                 | Observation::Conflict(why)
                 | Observation::Redo(why) => {
                     self.note(Level::Info, why);
@@ -70,8 +73,10 @@ impl Engine<'_> {
             returned = action.inner.apply(ctx, armed) => returned.map_err(failed)?,
             signal = self.interrupt.wait(2) => return Err(Error::interrupted(signal, true)),
         };
-        let (Outcome::Done(Evidence { summary, .. }) | Outcome::Rewind { why: summary, .. }) =
-            outcome;
+        let summary = match outcome {
+            Outcome::Done(evidence) => evidence.summary,
+            Outcome::Rewind { why, .. } => why.into(),
+        };
         self.show_result(action, ActionStatus::Done, started, &summary);
         let action = action.id();
         self.record(Record::Undone { action, summary })

@@ -9,6 +9,7 @@ use baoctl_checks::contract::{Property, Service, UndoRole};
 use baoctl_core::event::Level;
 use baoctl_core::journal::Record;
 use baoctl_core::model::ActionStatus;
+use baoctl_core::model::Remark;
 
 /// An action, with the calls that undo it.
 pub type Undo<'a> = (&'a StepAction, Vec<String>);
@@ -97,7 +98,7 @@ impl Engine<'_> {
     }
 
     /// Undoes one action, and returns the result for people.
-    pub(super) async fn undo_action(&self, action: &StepAction) -> Result<String> {
+    pub(super) async fn undo_action(&self, action: &StepAction) -> Result<Remark> {
         let started = Instant::now();
         let ctx = self.context(action);
         let lead = if action.details.has(Property::ServesRollback) {

@@ -59,6 +59,9 @@ pub enum Error {
     /// The repository has a shape that baoctl does not change; the text has file and line.
     #[error("{0}")]
     Refused(String),
+    /// The same, with another way to move the release to Raft.
+    #[error("{why}. {way}")]
+    NotMovable { why: String, way: String },
     /// `git` or another program failed.
     #[error("{command} failed: {why}")]
     Program {
@@ -273,10 +276,12 @@ fn prepare_move(plan: &GitPlan) -> Result<Change> {
         it.check()
     });
     let mut found = found.map_err(|error| match error {
-        Error::Refused(why) if plan.reads.is_some() => Error::Refused(format!(
-            "{}\nValues that you set by hand also need those of `baoctl docs consistent-reads`",
-            why.trim_end()
-        )),
+        Error::Refused(_) | Error::NotMovable { .. } if plan.reads.is_some() => {
+            Error::Refused(format!(
+                "{}\nValues that you set by hand also need those of `baoctl docs consistent-reads`",
+                error.to_string().trim_end()
+            ))
+        }
         error => error,
     })?;
     found.check_live()?;

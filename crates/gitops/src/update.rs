@@ -7,8 +7,8 @@ use secrecy::SecretString;
 use super::edit::new_seal::list_start_obstacles;
 use super::edit::settings;
 use super::find::checkout::Checkout;
+use super::find::choice;
 use super::find::values::Values;
-use super::find::{choice, foreign};
 use super::render::compare::compare;
 use super::render::secrets::EncryptedField;
 use super::{Change, Error, Release, Result, ensure};
@@ -36,7 +36,11 @@ pub(crate) fn prepare_update(root: &Path, release: &Release, update: &Update) ->
     let checkout = Checkout::open(root, release)?;
     let mut change = match change_settings(&checkout, release, &update.servers) {
         // New keys change no values, so those may be anywhere.
-        Err(Error::Refused(_)) if update.servers == ServerChange::default() => Change::default(),
+        Err(Error::Refused(_) | Error::NotMovable { .. })
+            if update.servers == ServerChange::default() =>
+        {
+            Change::default()
+        }
         change => change?,
     };
     change.when_empty = if update.servers == ServerChange::default() && update.key.is_none() {
@@ -66,9 +70,9 @@ fn change_settings(
 ) -> Result<Change> {
     let found = choice::find_unchecked(checkout, release).and_then(Values::check_editable);
     let found = found.map_err(|error| match error {
-        Error::Refused(why) => Error::Refused(format!(
+        Error::Refused(why) | Error::NotMovable { why, .. } => Error::Refused(format!(
             "{}. After the run, {}. Once Flux or Argo CD has that, resume them by hand",
-            foreign::without_advice(&why),
+            why.trim_end_matches(['.', ' ']),
             settings::describe(wanted)
         )),
         error => error,

@@ -84,6 +84,7 @@ pub fn all_kinds() -> Vec<Record> {
             why: "openbao-2 kept the data of the temporary cluster".into(),
         },
         Record::Stopped(Failure {
+            needs_rollback: false,
             step: Some("restore".into()),
             message: "restore: openbao-2 kept the data of the temporary cluster".into(),
             checks: Vec::new(),

@@ -21,6 +21,7 @@ fn rolling_back() -> Vec<Record> {
 
 fn stopped(exit_code: u8) -> Record {
     Record::Stopped(Failure {
+        needs_rollback: false,
         step: None,
         message: String::new(),
         checks: Vec::new(),

@@ -97,7 +97,7 @@ impl Action for AddMembers {
         Ok(calls)
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         let (new, before) = (new_members(ctx)?, ctx.fact::<PreviousRelease>()?);
         keep_reconcilers_suspended(ctx, &armed).await?;
         let keys = ctx.find_source_keys().await?;
@@ -117,6 +117,6 @@ impl Action for AddMembers {
         let meter = ctx.meter.as_ref();
         ctx.platform.switch_back(&before, meter, &armed).await?;
         clear_followers(ctx, &new, &armed).await;
-        Ok(format!("{} left the cluster", new.join(", ")))
+        Ok(format!("{} left the cluster", new.join(", ")).into())
     }
 }

@@ -179,7 +179,7 @@ impl Action for ChangeSeal {
         ])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         let old = ctx.fact::<CheckedCluster>()?.seal;
         let change = ctx.request()?.change_at(SealStage::Backward);
         // A member that was down while the data migrated back starts only with both seals.
@@ -199,6 +199,8 @@ impl Action for ChangeSeal {
         let pass = Pass::open(ctx, "back", &change).await?;
         pass.run(RollTo::All, &armed).await?;
         let to_do = super::mounts::name_sealed_namespaces(ctx).await;
-        Ok(to_do.unwrap_or_else(|| format!("each member runs with the `{old}` seal")))
+        Ok(to_do
+            .unwrap_or_else(|| format!("each member runs with the `{old}` seal").into())
+            .into())
     }
 }

@@ -147,7 +147,7 @@ impl Action for Command {
         Ok(calls![if !self.undo.is_empty() => "{undo}"])
     }
 
-    async fn undo(&self, ctx: &Context, _: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, _: Armed) -> Result<Remark> {
         Ok(self.run_successfully(ctx, &self.undo).await?.summary)
     }
 }

@@ -13,7 +13,7 @@ use baoctl_core::files::{read_if_exists, remove_file, write_keys};
 pub struct EndToken;
 
 fn evidence(ended: &EndedToken) -> Evidence {
-    Evidence::new(ended.0.trim_start_matches("to do: ")).with(ended)
+    Evidence::new(&ended.0.text).with(ended)
 }
 
 /// Revokes the token or writes its file. Both can be repeated.
@@ -62,17 +62,22 @@ impl Action for EndToken {
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let Some(token) = ctx.read_made_token()? else {
             // The file goes last. Without it, this process cannot tell what another one has done.
-            let task = format!(
-                "to do: if the machine that started this run still has the file `{MADE_TOKEN}` in its run directory, revoke the root token in it"
-            );
+            let task = Remark::task(format!(
+                "if the machine that started this run still has the file `{MADE_TOKEN}` in its run directory, revoke the root token in it"
+            ));
             return Ok(evidence(&EndedToken(task)).into());
         };
         end_token(ctx, &token, &armed).await?;
         remove_file(&ctx.file(MADE_TOKEN))?;
         let task = match &ctx.inputs.token_out {
-            Some(out) => format!("to do: revoke the root token in {} once you have another way to log in", out.display()),
-            None => "to do: log in for later commands, because the root token of this run is revoked. If no login is left, \
-                     `baoctl repair --token-out FILE` makes a new one".to_owned(),
+            Some(out) => Remark::task(format!(
+                "revoke the root token in {} once you have another way to log in",
+                out.display()
+            )),
+            None => Remark::task(
+                "log in for later commands, because the root token of this run is revoked. If no login is left, \
+                     `baoctl repair --token-out FILE` makes a new one",
+            ),
         };
         Ok(evidence(&EndedToken(task)).into())
     }

@@ -5,7 +5,6 @@
 
 use super::prelude::*;
 use super::support::rolling::find_leader_or_first;
-use baoctl_core::event::TASK;
 use baoctl_platform::{Schedule, ScheduledJob, Scheduler};
 
 /// The action after each operation on a target that has a schedule.
@@ -30,13 +29,13 @@ async fn follow(
     platform: &dyn Scheduler,
     job: &ScheduledJob,
     armed: &Armed,
-) -> Result<String> {
+) -> Result<Remark> {
     let name = &job.name;
     if ctx.platform.release().await?.storage != StorageKind::Raft {
         platform.pause_job(job, armed).await?;
-        return Ok(format!(
-            "{TASK}back up the old storage as before: {name} is paused until the server is on Raft again"
-        ));
+        return Ok(Remark::task(format!(
+            "back up the old storage as before: {name} is paused until the server is on Raft again"
+        )));
     }
     if has_other_data(ctx) {
         let (member, token) = (
@@ -57,13 +56,13 @@ async fn follow(
     let is_git_behind = platform.update_job(job, armed).await? && job.is_from_git;
     let has_saved = needs_snapshot(ctx) && platform.run_job_once(job, armed).await?;
     Ok(if is_git_behind {
-        format!(
-            "{TASK}Git has another image for {name}: repeat your `backup --schedule` with --repo"
-        )
+        Remark::task(format!(
+            "Git has another image for {name}: repeat your `backup --schedule` with --repo"
+        ))
     } else if has_saved {
-        format!("{name} has saved a snapshot")
+        format!("{name} has saved a snapshot").into()
     } else {
-        format!("{name} runs at its next time")
+        format!("{name} runs at its next time").into()
     })
 }
 
@@ -86,23 +85,22 @@ impl FollowSchedule {
         jobs
     }
 
-    async fn follow_all(ctx: &Context, armed: &Armed) -> String {
+    async fn follow_all(ctx: &Context, armed: &Armed) -> Remark {
         let mut results = Vec::new();
         for job in Self::list_jobs(ctx).await {
             let Some(platform) = ctx.platform.scheduler() else {
                 break;
             };
             results.push(follow(ctx, platform, &job, armed).await.unwrap_or_else(|why| {
-                format!("{TASK}repeat your `backup --schedule`, because {} may save no snapshots: {why}", job.name)
+                Remark::task(format!("repeat your `backup --schedule`, because {} may save no snapshots: {why}", job.name))
             }));
         }
-        results.sort_by_key(|it| !it.starts_with(TASK));
-        results.join("; ")
+        Remark::join(results).unwrap_or_default()
     }
 }
 
 fn evidence(followed: &FollowedSchedule) -> Evidence {
-    Evidence::new(followed.0.trim_start_matches(TASK)).with(followed)
+    Evidence::new(&followed.0.text).with(followed)
 }
 
 #[async_trait]
@@ -132,7 +130,7 @@ impl Action for FollowSchedule {
         .concat())
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         Ok(Self::follow_all(ctx, &armed).await)
     }
 }

@@ -180,7 +180,7 @@ impl Action for Init {
         Ok(calls)
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         if ctx.platform.release().await?.storage == StorageKind::Raft {
             clear_raft_files(ctx, &armed).await?;
         } else {
@@ -197,6 +197,6 @@ impl Action for Init {
             let name = SecretName::Temporary;
             ctx.platform.remove_secret(name, &armed).await?;
         }
-        Ok("no member has Raft files, except those moved aside".to_owned())
+        Ok("no member has Raft files, except those moved aside".into())
     }
 }

@@ -191,7 +191,7 @@ impl Action for JoinCluster {
         Ok(calls)
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         let (first, before): (_, PreviousRelease) = (ctx.first()?, ctx.fact()?);
         let status = connect_cluster(ctx.cluster()?)?.seal_status().await?;
         // If the cluster itself was rolled back, it has no members any more.
@@ -207,9 +207,7 @@ impl Action for JoinCluster {
             platform.start_server(&first, &armed).await?;
             start_dependents(ctx, &armed).await?;
         }
-        Ok(format!(
-            "{first} is no member of the cluster, and as before"
-        ))
+        Ok(format!("{first} is no member of the cluster, and as before").into())
     }
 }
 

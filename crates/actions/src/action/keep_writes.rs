@@ -129,7 +129,7 @@ impl Action for KeepWrites {
         ])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         keep_reconcilers_suspended(ctx, &armed).await?;
         let (stores, aside) = (StoreSurvey::observe(ctx).await?, name_old_data(ctx));
         let replaced = self.replace_data(ctx, &stores, &armed).await;
@@ -145,7 +145,7 @@ impl Action for KeepWrites {
             let names = ctx.platform.volume(&ctx.first()?).await?.raft_aside;
             let is_replaced = names.iter().any(|it| it.starts_with(&aside));
             ensure!(is_replaced, "no member has a Raft store with data");
-            return Ok("the old storage has the data of the new cluster".to_owned());
+            return Ok("the old storage has the data of the new cluster".into());
         };
         // No member may take a write from now on. The newest store goes last, so that a process
         // which finds any store finds every write.
@@ -158,6 +158,6 @@ impl Action for KeepWrites {
         Ok(format!(
             "{entries} entries, as in the store of {newest} but for the tables of mounts, auth methods and Raft; the old data \
              is in {aside}-*"
-        ))
+        ).into())
     }
 }

@@ -90,4 +90,3 @@ pub use support::{
     served_store,
 };
 pub use verify_keys::VerifyKeys;
-pub use write_repository::IN_REPOSITORY;

@@ -72,9 +72,9 @@ impl Action for OpenPorts {
         ])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         ctx.platform.close_ports(ctx.run, &armed).await?;
-        Ok("the network policies are as before the run".to_owned())
+        Ok("the network policies are as before the run".into())
     }
 }
 

@@ -99,7 +99,7 @@ impl Action for OperatorMigrate {
         ])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         discard_new_store(ctx, &armed).await
     }
 }

@@ -9,7 +9,7 @@ pub(super) use super::{Action, Evidence, Observation, Outcome};
 pub(super) use baoctl_checks::context::*;
 pub(super) use baoctl_core::event::Level;
 pub(super) use baoctl_core::journal::{Armed, Mark};
-pub(super) use baoctl_core::model::StorageKind;
+pub(super) use baoctl_core::model::{Remark, StorageKind};
 pub(super) use baoctl_platform::SecretName;
 
 /// Formats the calls of a dry run, one per line; variables stand in braces.

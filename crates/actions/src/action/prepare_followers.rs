@@ -67,9 +67,9 @@ impl Action for PrepareFollowers {
         Ok(calls!["delete the helper pods; the followers' PVCs stay"])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         ctx.platform.remove_leftovers(&armed).await?;
-        Ok("no helper pod is left; the followers' PVCs stay".to_owned())
+        Ok("no helper pod is left; the followers' PVCs stay".into())
     }
 }
 

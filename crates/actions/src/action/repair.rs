@@ -239,7 +239,7 @@ impl Action for Repair {
         })
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         if *self == Self::Recover && ctx.is_overwrite() {
             return overwrite::return_data(ctx, &armed).await;
         } else if *self == Self::Recover {
@@ -247,8 +247,9 @@ impl Action for Repair {
         } else if *self == Self::Examine {
             ctx.platform.discard_scratch(&armed).await?;
             let task = discard_made_token(ctx, &armed).await?;
-            return Ok(task
-                .unwrap_or_else(|| "no scratch node and no token of the run is left".to_owned()));
+            return Ok(
+                task.unwrap_or_else(|| "no scratch node and no token of the run is left".into())
+            );
         }
         let gone = ctx
             .list_gone()
@@ -260,8 +261,8 @@ impl Action for Repair {
             overwrite::await_old_service(ctx).await?;
         }
         Ok(match broken.keys().join(", ") {
-            names if names.is_empty() => "each member is unsealed".to_owned(),
-            names => format!("to do: `baoctl repair`, for {names}"),
+            names if names.is_empty() => "each member is unsealed".into(),
+            names => Remark::task(format!("`baoctl repair`, for {names}")),
         })
     }
 }

@@ -118,8 +118,8 @@ impl Action for ReplaceSource {
         Ok(describe_clear(ctx))
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         take_source_off_raft(ctx, &armed).await?;
-        Ok(format!("{} does not run on Raft", ctx.first()?))
+        Ok(format!("{} does not run on Raft", ctx.first()?).into())
     }
 }

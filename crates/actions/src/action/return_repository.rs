@@ -63,16 +63,15 @@ impl Action for ReturnRepository {
     }
 
     /// A repository that moved or changed does not stop a rollback.
-    async fn undo(&self, ctx: &Context, _: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, _: Armed) -> Result<Remark> {
         Ok(match commit_return(ctx).await {
-            Ok(Some(task)) => format!("to do: {task}"),
+            Ok(Some(task)) => Remark::task(task),
             Ok(None) => {
-                "the checkout does not have it. If it is merged, pull and run `baoctl land`"
-                    .to_owned()
+                "the checkout does not have it. If it is merged, pull and run `baoctl land`".into()
             }
-            Err(error) => format!(
-                "to do: if the run's change is merged, undo it in Git with `baoctl land`. The rollback could not: {error}"
-            ),
+            Err(error) => Remark::task(format!(
+                "if the run's change is merged, undo it in Git with `baoctl land`. The rollback could not: {error}"
+            )),
         })
     }
 }

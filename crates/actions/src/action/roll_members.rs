@@ -66,13 +66,16 @@ impl RollMembers {
             (None, true) => format!("; {} mounts and auth methods answer", answers.count),
             (None, false) => "; some mounts could not be asked".to_owned(),
         };
-        let unasked = "to do: try the mounts that baoctl cannot ask";
+        let unasked = "try the mounts that baoctl cannot ask";
         let to_do = [
             lost.as_ref().map(|it| {
-                format!("to do: repair the {it}; {START_PLUGIN}. Or run `baoctl rollback`")
+                Remark::task(format!(
+                    "repair the {it}; {START_PLUGIN}. Or run `baoctl rollback`"
+                ))
             }),
-            name_all(unasked, &answers.unasked),
-            name_all("mounts that did not answer before the upgrade either", &old),
+            name_all(unasked, &answers.unasked).map(Remark::task),
+            name_all("mounts that did not answer before the upgrade either", &old)
+                .map(Remark::from),
         ];
         let found = RestartFindings {
             to_do: to_do.into_iter().flatten().collect(),

@@ -139,7 +139,7 @@ impl Action for MakeKeys {
         ])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         open_members(ctx, None, &armed).await?;
         let (request, rotator) = (key_request(ctx)?, Rotator::find(ctx).await?);
         let made = ctx.find::<NewShares>().map(|it| it.fingerprints);
@@ -149,14 +149,14 @@ impl Action for MakeKeys {
         rotator.call(RotationCall::Cancel, &armed).await?;
         let out = request.out.display();
         if !is_valid && request.out.exists() {
-            return Ok(format!(
-                "to do: the given shares are not the valid ones, so {out} stays. Remove it once the old ones work"
-            ));
+            return Ok(Remark::task(format!(
+                "the given shares are not the valid ones, so {out} stays. Remove it once the old ones work"
+            )));
         }
         Ok(if KeyFiles::of(ctx)?.remove()? {
-            format!("the unused shares in {out} are removed")
+            format!("the unused shares in {out} are removed").into()
         } else {
-            format!("{out} stays: this run did not write what it holds")
+            format!("{out} stays: this run did not write what it holds").into()
         })
     }
 }

@@ -55,7 +55,7 @@ impl Action for RouteToFirst {
         Ok(calls!["{TO_ALL}"])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         route_clients(ctx, None, &armed).await
     }
 }
@@ -132,7 +132,7 @@ impl Action for TakeServices {
         ])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         route_clients(&ctx.of_source(), None, &armed).await
     }
 }

@@ -99,11 +99,11 @@ impl Action for RunBackupJobs {
         ])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         for job in ctx.platform.snapshot_jobs().await? {
             ctx.platform.remove_job(&job, ctx.run, &armed).await?;
         }
-        Ok("the run's copies of the backup Jobs are gone".to_owned())
+        Ok("the run's copies of the backup Jobs are gone".into())
     }
 }
 

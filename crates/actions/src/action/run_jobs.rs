@@ -92,10 +92,10 @@ impl Action for RunJobs {
         Ok(jobs.map(delete).collect())
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         for job in &self.jobs {
             ctx.platform.remove_job(job, ctx.run, &armed).await?;
         }
-        Ok("the run's copies of the Jobs and their pods are gone".to_owned())
+        Ok("the run's copies of the Jobs and their pods are gone".into())
     }
 }

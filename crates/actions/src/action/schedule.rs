@@ -110,7 +110,7 @@ async fn write_schedule(ctx: &Context, armed: &Armed) -> Result<Evidence> {
     platform.remove_schedule(armed).await?;
     // A server that is down must not keep a failing job in place.
     let task = remove_login(ctx, platform, armed).await.err().map(|why| {
-        format!("to do: the login stays ({why}). To remove it: `bao auth disable {LOGIN}; bao policy delete {LOGIN}`")
+        Remark::task(format!("the login stays ({why}). To remove it: `bao auth disable {LOGIN}; bao policy delete {LOGIN}`"))
     });
     Ok(Evidence::new("the job is removed").with(&ScheduleTask(task)))
 }
@@ -131,9 +131,9 @@ async fn test_newest(ctx: &Context, armed: &Armed) -> Result<TriedSchedule> {
         .filter(|it| *it < needed)
     {
         let (needed, room) = (HumanBytes(needed), HumanBytes(room));
-        let task = format!(
-            "to do: lower --keep, or enlarge the volume: the snapshots will take {needed}, and it has {room}"
-        );
+        let task = Remark::task(format!(
+            "lower --keep, or enlarge the volume: the snapshots will take {needed}, and it has {room}"
+        ));
         ctx.note(Level::Warn, task);
     }
     ctx.observe_auto_seal().await;
@@ -202,7 +202,7 @@ async fn commit_schedule(ctx: &Context) -> Result<Evidence> {
     }
     let merge = format!("push and merge branch {}", branch.name);
     for task in change.hazards.iter().chain([&merge]) {
-        ctx.note(Level::Warn, format!("to do: {task}"));
+        ctx.note(Level::Warn, Remark::task(task));
     }
     Ok(Evidence::new(&branch.name).with(&ScheduleBranch(Some(branch.name))))
 }

@@ -60,7 +60,7 @@ impl Action for SealSource {
         choose(ctx).describe_undo(&ctx.of_source())
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         choose(ctx).undo(&ctx.of_source(), armed).await
     }
 }

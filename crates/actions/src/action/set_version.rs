@@ -109,7 +109,7 @@ impl Action for SetVersion {
         ])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         let old = ctx.fact::<Source>()?.version;
         check_package(ctx, &old).await?;
         let running = ServerChange {
@@ -135,7 +135,9 @@ impl Action for SetVersion {
         };
         ctx.end_outage(Mark::OutageEnded).await?;
         let to_do = super::mounts::name_sealed_namespaces(ctx).await;
-        Ok(to_do.unwrap_or_else(|| format!("each member runs OpenBao {old}")))
+        Ok(to_do
+            .unwrap_or_else(|| format!("each member runs OpenBao {old}").into())
+            .into())
     }
 }
 

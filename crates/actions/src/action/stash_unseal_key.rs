@@ -97,7 +97,7 @@ impl Action for StashUnsealKey {
         ])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         match observe_returned_key(ctx).await? {
             Observation::Pending => return_key(ctx, &armed).await?,
             Observation::Conflict(why)
@@ -115,7 +115,7 @@ impl Action for StashUnsealKey {
         );
         let stash = SecretName::Stash;
         ctx.platform.remove_secret(stash, &armed).await?;
-        Ok(RETURNED.to_owned())
+        Ok(RETURNED.into())
     }
 }
 

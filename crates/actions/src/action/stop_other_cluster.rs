@@ -274,7 +274,7 @@ impl Action for StopOtherCluster {
         ])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         let platform = &ctx.platform;
         let members = if ctx.left_behind().is_some() {
             store::unlock(ctx, &armed).await?;
@@ -291,7 +291,7 @@ impl Action for StopOtherCluster {
         if ctx.other_cluster() != Some(OtherCluster::Serving) {
             start_members(ctx, &members, &armed).await?;
             start_dependents(ctx, &armed).await?;
-            return Ok("the other cluster is as before the run".to_owned());
+            return Ok("the other cluster is as before the run".into());
         }
         let end = outage_end_mark(ctx, &members, None).await?;
         if !start_with_any_keys(ctx, &members, &armed).await? {
@@ -304,11 +304,11 @@ impl Action for StopOtherCluster {
                 platform.unseal_hint(&ctx.first()?)?
             );
             start_dependents(ctx, &armed).await?;
-            return Ok("the other cluster has its data again, and is not unsealed".to_owned());
+            return Ok("the other cluster has its data again, and is not unsealed".into());
         }
         await_active_member(ctx).await?;
         ctx.end_outage(end).await?;
         start_dependents(ctx, &armed).await?;
-        Ok("the other cluster serves its data again".to_owned())
+        Ok("the other cluster serves its data again".into())
     }
 }

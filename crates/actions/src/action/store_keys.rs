@@ -148,9 +148,9 @@ impl Action for StoreKeys {
     /// Restores the Secret as it was stashed, which is undone next.
     ///
     /// The run's own copy of the new keys stays: it opens the Raft files that were moved aside.
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         if !has_new_key(ctx).await? {
-            return Ok("the unseal Secret does not have the new keys".to_owned());
+            return Ok("the unseal Secret does not have the new keys".into());
         }
         let stashed = ctx.platform.secret(SecretName::Stash).await?;
         let token = stashed.and_then(|mut stashed| stashed.remove(ROOT_TOKEN));
@@ -161,7 +161,6 @@ impl Action for StoreKeys {
         let unseal = SecretName::Unseal;
         ctx.platform.write_secret(unseal, &live, &armed).await?;
         Ok("the new keys are no longer in the unseal Secret; a Secret of the run keeps them until \
-            `baoctl cleanup`"
-            .to_owned())
+            `baoctl cleanup`".into())
     }
 }

@@ -64,7 +64,7 @@ impl Action for SuspendAutomation {
         Ok(calls![if ctx.platform.has_automation() => "resume what this run suspended"])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         if ctx.is_repair() {
             return resume(ctx, &armed, |it| !awaits_git(ctx, it)).await;
         }
@@ -100,14 +100,14 @@ impl Action for SuspendAutomation {
             |(names, command)| format!("automation stays suspended ({names}): {why}: {command}");
         let reminders: Vec<String> = own.into_iter().chain(others).map(remind).collect();
         Ok(match reminders.join("\n") {
-            reminders if reminders.is_empty() => resumed,
-            reminders => format!("to do: {reminders}"),
+            reminders if reminders.is_empty() => resumed.into(),
+            reminders => Remark::task(reminders),
         })
     }
 }
 
 /// Suspends all automation and waits until its pods are gone.
-async fn suspend_all(ctx: &Context, armed: &Armed) -> Result<String> {
+async fn suspend_all(ctx: &Context, armed: &Armed) -> Result<Remark> {
     let observe = async || {
         // A CronJob may have created one more Job meanwhile.
         let all = ctx.platform.find_automation().await?;
@@ -120,7 +120,7 @@ async fn suspend_all(ctx: &Context, armed: &Armed) -> Result<String> {
     };
     let what = "their pods to end";
     let suspended = ctx.wait_for(what, LIMIT, PAUSE, observe).await?;
-    Ok(format!("suspended: {suspended}"))
+    Ok(format!("suspended: {suspended}").into())
 }
 
 /// Resumes automation that this run suspended and that is `wanted`.
@@ -128,16 +128,16 @@ async fn resume(
     ctx: &Context,
     armed: &Armed,
     wanted: impl Fn(&Automation) -> bool,
-) -> Result<String> {
+) -> Result<Remark> {
     let mut all = ctx.platform.find_automation().await?;
     all.retain(|it| is_suspended_by_run(it) && wanted(it));
     for automation in &all {
         ctx.platform.toggle(automation, armed).await?;
     }
     Ok(if all.is_empty() {
-        "nothing to resume".to_owned()
+        "nothing to resume".into()
     } else {
-        format!("resumed: {}", join_names(&all))
+        format!("resumed: {}", join_names(&all)).into()
     })
 }
 
@@ -177,7 +177,7 @@ impl Action for ResumeAutomation {
         ])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         suspend_all(ctx, &armed).await
     }
 }
@@ -198,10 +198,10 @@ fn evidence(ctx: &Context, all: &[Automation]) -> Evidence {
         "migrated"
     };
     let names = join_names(suspended);
-    let reminders = vec![format!(
-        "to do: automation stays suspended ({names}). Once Git has this release, resume it: {}",
+    let reminders = vec![Remark::task(format!(
+        "automation stays suspended ({names}). Once Git has this release, resume it: {}",
         describe_landing(ctx)
-    )];
+    ))];
     Evidence::new(format!("{done}; still suspended: {names}"))
         .with(&SuspendedReconcilers { reminders })
 }

@@ -133,10 +133,10 @@ impl Action for PreviewSwitch {
         Ok(Vec::from_iter(call))
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         Ok(match tidy_up_release(ctx, &armed).await {
-            Some(step) => format!("to do: {step}"),
-            None => "the release has its previous configuration".to_owned(),
+            Some(step) => Remark::task(step),
+            None => "the release has its previous configuration".into(),
         })
     }
 }
@@ -231,7 +231,7 @@ impl Action for SwitchToRaft {
         Ok(calls)
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         let before: PreviousRelease = ctx.fact()?;
         // After `land` they would switch the release to Raft again. Before that Git has the source.
         if let Err(error) = keep_reconcilers_suspended(ctx, &armed).await {
@@ -258,8 +258,8 @@ impl Action for SwitchToRaft {
         opened?;
         let revision = before.revision;
         Ok(match task {
-            Some(task) => format!("to do: {task}"),
-            None => format!("the release is back at revision {revision}"),
+            Some(task) => Remark::task(task),
+            None => format!("the release is back at revision {revision}").into(),
         })
     }
 }

@@ -96,7 +96,7 @@ impl Action for TrialRestore {
         Ok(calls!["scratch: remove"])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         baoctl_core::files::remove_file(&ctx.file(MADE_TOKEN))?;
         undo_trial(ctx, &armed).await
     }

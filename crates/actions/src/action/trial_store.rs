@@ -78,7 +78,7 @@ impl Action for TrialStore {
         Ok(calls!["scratch: remove"])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         undo_trial(ctx, &armed).await
     }
 }

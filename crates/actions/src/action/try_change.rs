@@ -147,7 +147,7 @@ impl Action for TryChange {
         Ok(calls!["scratch: remove"])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         undo_trial(ctx, &armed).await
     }
 }

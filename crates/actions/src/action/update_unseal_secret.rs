@@ -134,9 +134,9 @@ impl Action for UpdateUnsealSecret {
         ])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         if !ctx.read_hook_shares().await?.shares.is_empty() {
-            return Ok("the unseal Secret has shares, and keeps them".to_owned());
+            return Ok("the unseal Secret has shares, and keeps them".into());
         }
         let (former, mut given) = (ctx.fact::<FormerShares>()?.0, ctx.find_source_keys().await?);
         let mut keys = given.clone().select(&former, ctx.run);
@@ -146,6 +146,6 @@ impl Action for UpdateUnsealSecret {
             keys = given;
         }
         write_shares(ctx, &keys, &armed).await?;
-        Ok("the unseal Secret has its shares again".to_owned())
+        Ok("the unseal Secret has its shares again".into())
     }
 }

@@ -29,7 +29,7 @@ struct Verification<'a> {
     /// The members whose snapshot opens, and those that could not be tested with the reason.
     opened: Vec<String>,
     untested: Vec<String>,
-    tasks: Vec<String>,
+    tasks: Vec<Remark>,
     /// The stored keys that a new server has opened with the seal.
     opened_by_seal: Option<Vec<u8>>,
 }
@@ -73,7 +73,7 @@ impl<'a> Verification<'a> {
     }
 
     fn add_task(&mut self, task: &str) {
-        let task = format!("to do: {task}");
+        let task = Remark::task(task);
         if !self.tasks.contains(&task) {
             self.ctx.note(Level::Warn, &task);
             self.tasks.push(task);
@@ -287,14 +287,13 @@ impl Action for VerifyKeys {
     }
 
     /// A rollback has nothing further to return to, so it ends with a task in place of an error.
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         Ok(match Verification::run(ctx, &armed).await {
-            Ok(verified) if verified.tasks.is_empty() => verified.summary,
-            Ok(verified) => verified.tasks.join("; "),
+            Ok(verified) => Remark::join(verified.tasks).unwrap_or_else(|| verified.summary.into()),
             Err(error) if error.is_transient() => return Err(error),
-            Err(error) => {
-                format!("to do: find out why the members' snapshots do not open: {error}")
-            }
+            Err(error) => Remark::task(format!(
+                "find out why the members' snapshots do not open: {error}"
+            )),
         })
     }
 }

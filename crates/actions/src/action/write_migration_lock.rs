@@ -68,14 +68,14 @@ impl Action for WriteMigrationLock {
         ])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         if ctx.has_external_storage() {
             let ctx = ctx.of_source();
             let first = ctx.first()?;
             ctx.platform.remove_entry(&first, KEY, &armed).await?;
-            return Ok(format!("{KEY} is not in the storage"));
+            return Ok(format!("{KEY} is not in the storage").into());
         }
         remove_own_lock(ctx, &armed).await?;
-        Ok(format!("{KEY} is not in the data directory"))
+        Ok(format!("{KEY} is not in the data directory").into())
     }
 }

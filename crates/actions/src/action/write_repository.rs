@@ -11,8 +11,9 @@ use baoctl_platform::SealStage;
 /// See [`super::ActionSpec::WriteRepository`].
 pub struct WriteRepository;
 
-/// The result if there is nothing to commit.
-pub const IN_REPOSITORY: &str = "the repository has it";
+fn has_change() -> Evidence {
+    Evidence::new("the repository has it").with(&InRepository(true))
+}
 
 /// Prepares the change; `None` if the repository has it. The branch may exist already.
 async fn prepare(ctx: &Context) -> Result<Option<(PathBuf, Change, Branch)>> {
@@ -58,7 +59,7 @@ impl Action for WriteRepository {
             return Ok(Observation::NotApplicable(why.to_owned()));
         }
         let Some((path, change, branch)) = prepare(ctx).await? else {
-            return Ok(Observation::Done(Evidence::new(IN_REPOSITORY)));
+            return Ok(Observation::Done(has_change()));
         };
         let is_done = baoctl_gitops::has_branch(&path, &branch.name)?;
         Ok(Observation::done_if(
@@ -69,7 +70,7 @@ impl Action for WriteRepository {
 
     async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {
         let Some((path, change, branch)) = prepare(ctx).await? else {
-            return Ok(Evidence::new(IN_REPOSITORY).into());
+            return Ok(has_change().into());
         };
         let summary = describe(&path, &change, &branch);
         let started_on = ctx
@@ -94,9 +95,9 @@ impl Action for WriteRepository {
     }
 
     /// A repository that moved or changed does not stop a rollback.
-    async fn undo(&self, ctx: &Context, _: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, _: Armed) -> Result<Remark> {
         let Some(path) = ctx.inputs.repository.as_ref().map(|it| it.path.clone()) else {
-            return Ok("nothing to undo".to_owned());
+            return Ok("nothing to undo".into());
         };
         let release = wanted_release(ctx, None);
         let (branch, effect) = match &ctx.inputs.request {
@@ -116,12 +117,12 @@ impl Action for WriteRepository {
             baoctl_gitops::remove_branch(&path, &name).map(Some)
         });
         Ok(match removed.await {
-            Ok(None) => format!("branch {branch} is merged or gone"),
-            Ok(Some(false)) => format!("branch {branch} is removed"),
+            Ok(None) => format!("branch {branch} is merged or gone").into(),
+            Ok(Some(false)) => format!("branch {branch} is removed").into(),
             Ok(Some(true)) => format!(
                 "branch {branch} is removed here. It was pushed: close its pull request, because the merge would {effect}"
-            ),
-            Err(error) => format!("branch {branch} stays: {error}"),
+            ).into(),
+            Err(error) => format!("branch {branch} stays: {error}").into(),
         })
     }
 }

@@ -108,7 +108,7 @@ impl Action for WriteStore {
         ])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         discard_new_store(ctx, &armed).await
     }
 }

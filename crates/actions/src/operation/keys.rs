@@ -3,6 +3,7 @@
 use super::{Command, Operation, Profile, Progress, RunKind, Service, request};
 use baoctl_checks::context::{Achievement, AutoSeal, RetiredShares, fact};
 use baoctl_core::journal::{Phase, State};
+use baoctl_core::model::Remark;
 
 pub(super) const COMMAND: Command = Command::of_request(RunKind::RotateKeys, "rotate-keys");
 
@@ -40,24 +41,24 @@ impl Operation for RotateKeys {
         "the old shares are the valid ones"
     }
 
-    fn list_leftovers(&self, state: &State) -> Vec<String> {
+    fn list_leftovers(&self, state: &State) -> Vec<Remark> {
         let mut leftovers = request::list_leftovers(state);
         leftovers.extend(fact::<RetiredShares>(state).map(|it| {
             let file = it.0.display();
-            format!("the old shares, which were only in the unseal Secret: {file}")
+            format!("the old shares, which were only in the unseal Secret: {file}").into()
         }));
-        leftovers.extend(self.lasting_task(state).map(str::to_owned));
+        leftovers.extend(self.lasting_task(state));
         leftovers
     }
 
-    fn lasting_task(&self, state: &State) -> Option<&'static str> {
+    fn lasting_task(&self, state: &State) -> Option<Remark> {
         Some(match fact::<AutoSeal>(state) {
-            Some(_) => {
-                "to do: hand out the new shares. Keep the old ones: a cluster that is restored from an older snapshot has them as its recovery keys"
-            }
-            None => {
-                "to do: hand out the new shares. Keep the old ones as long as older snapshots, which only they open"
-            }
+            Some(_) => Remark::task(
+                "hand out the new shares. Keep the old ones: a cluster that is restored from an older snapshot has them as its recovery keys",
+            ),
+            None => Remark::task(
+                "hand out the new shares. Keep the old ones as long as older snapshots, which only they open",
+            ),
         })
     }
 }

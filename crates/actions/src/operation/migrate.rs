@@ -4,6 +4,7 @@ use super::source::{self, SourceOperation};
 use super::{Command, OldData, Profile, RunKind};
 use baoctl_checks::context::{CheckGroup, DataOrigin, ExternalStorage, fact};
 use baoctl_core::journal::State;
+use baoctl_core::model::Remark;
 
 pub(super) const COMMAND: Command = Command {
     kind: RunKind::Migrate,
@@ -36,9 +37,13 @@ pub(super) const MIGRATE: SourceOperation = SourceOperation {
     lasting_task: |_| None,
 };
 
-fn list_leftovers(state: &State) -> Vec<String> {
+fn list_leftovers(state: &State) -> Vec<Remark> {
     let external = fact::<ExternalStorage>(state).map(|it| it.describe_leftover(state));
-    let mut leftovers = vec![external.unwrap_or_else(|| source::describe_old_data(state))];
+    let mut leftovers = vec![
+        external
+            .unwrap_or_else(|| source::describe_old_data(state))
+            .into(),
+    ];
     leftovers.extend(super::request::suggest_next(state));
     leftovers
 }

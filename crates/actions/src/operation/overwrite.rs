@@ -5,6 +5,7 @@ use super::restore::Restore;
 use super::{Command, Operation, Profile, Progress, RunKind, Service};
 use baoctl_checks::context::{CheckGroup, GIVE_UP_DATA, OverwritePlan, fact};
 use baoctl_core::journal::{Phase, State};
+use baoctl_core::model::Remark;
 
 pub(super) const COMMAND: Command = Command {
     runbook: "restore-over",
@@ -51,10 +52,14 @@ impl Operation for Overwrite {
         "the members have their data from before the restore"
     }
 
-    fn list_leftovers(&self, state: &State) -> Vec<String> {
-        let repeat = "to do: repeat the revocations since the snapshot, and test credentials that the server has rotated since";
+    fn list_leftovers(&self, state: &State) -> Vec<Remark> {
+        let repeat = Remark::task(
+            "repeat the revocations since the snapshot, and test credentials that the server has rotated since",
+        );
         let has_other_keys = fact::<OverwritePlan>(state).is_some_and(|it| !it.keeps_keys);
-        let rotate = "to do: only the keys of the snapshot work now. If they were retired, replace them with `baoctl rotate-keys`";
+        let rotate = Remark::task(
+            "only the keys of the snapshot work now. If they were retired, replace them with `baoctl rotate-keys`",
+        );
         [
             Vec::from_iter(has_other_keys.then(|| rotate.to_owned())),
             vec![repeat.to_owned()],

@@ -6,6 +6,7 @@ use baoctl_checks::context::{
     describe_damage, fact,
 };
 use baoctl_core::journal::State;
+use baoctl_core::model::Remark;
 
 pub(super) const COMMAND: Command = Command::of_request(RunKind::Repair, "repair");
 
@@ -46,18 +47,18 @@ impl Operation for Repair {
         "the repair has ended, and a cluster that has served keeps its stores; `baoctl check` says who serves"
     }
 
-    fn list_leftovers(&self, state: &State) -> Vec<String> {
+    fn list_leftovers(&self, state: &State) -> Vec<Remark> {
         let found: Diagnosis = fact(state).unwrap_or_default();
-        let mut lines = Vec::from_iter(found.task.map(|it| format!("to do: {it}")));
+        let mut lines = Vec::from_iter(found.task.map(|it| Remark::task(it)));
         lines.extend(RunInputs::of_run(state).history.waiting.map(|it| {
             let untested = it.new_seal.map_or(
                 "",
                 |_| ". The members are not compared, because their seals may differ",
             );
-            format!(
-                "to do: end the run of `{}` that has waited: `baoctl {}`{untested}",
+            Remark::task(format!(
+                "end the run of `{}` that has waited: `baoctl {}`{untested}",
                 it.name, it.next
-            )
+            ))
         }));
         let Some(ChosenStore(chosen)) = fact(state) else {
             return lines;
@@ -69,15 +70,14 @@ impl Operation for Repair {
                 &store.file,
                 &store.details.damaged,
             );
-            lines.extend((!found.rewrites_leader).then(|| format!(
-                "to do: repeat the last writes and revocations if they are missing: the cluster continues from Raft index \
+            lines.extend((!found.rewrites_leader).then(|| Remark::task(format!("repeat the last writes and revocations if they are missing: the cluster continues from Raft index \
                  {index} of {name}, saved as {file}"
-            )));
+            ))));
             lines.extend((!damaged.is_empty()).then(|| {
-                format!(
-                    "to do: write again what {name} has lost: {}",
+                Remark::task(format!(
+                    "write again what {name} has lost: {}",
                     describe_damage(damaged)
-                )
+                ))
             }));
         }
         lines.extend(fact::<EndedToken>(state).map(|it| it.0));
@@ -86,7 +86,7 @@ impl Operation for Repair {
 }
 
 /// Lists the files in which the data from before the run stays.
-pub(super) fn list_given_up_files(state: &State) -> Vec<String> {
+pub(super) fn list_given_up_files(state: &State) -> Vec<Remark> {
     let mut lines = Vec::new();
     let GivenUpFiles(files) = fact(state).unwrap_or_default();
     lines.extend(files.iter().map(|it| match it.rsplit_once('.') {
@@ -94,16 +94,16 @@ pub(super) fn list_given_up_files(state: &State) -> Vec<String> {
                 "the data that was given up in {it}, until you remove it; `baoctl snapshot get` reads it"
             ),
             _ => format!("the Raft log that was given up in {it}, until you remove it"),
-        }));
+        }).map(Remark::from));
     lines
 }
 
 /// The same, with the Raft files that were moved aside.
-pub(super) fn list_given_up(state: &State) -> Vec<String> {
+pub(super) fn list_given_up(state: &State) -> Vec<Remark> {
     let mut lines = list_given_up_files(state);
     lines.push(
         "Raft files that were moved aside on their volumes, until `baoctl cleanup` removes them"
-            .to_owned(),
+            .into(),
     );
     lines
 }

@@ -4,6 +4,7 @@ use super::source::{self, SourceOperation};
 use super::{Command, OldData, Profile, RunKind, migrate};
 use baoctl_checks::context::{STORE_KEYS, Source, fact};
 use baoctl_core::journal::State;
+use baoctl_core::model::Remark;
 
 pub(super) const COMMAND: Command = Command {
     kind: RunKind::Reseed,
@@ -28,13 +29,19 @@ pub(super) const RESEED: SourceOperation = SourceOperation {
     lasting_task: |_| None,
 };
 
-fn list_leftovers(state: &State) -> Vec<String> {
-    let to_do = "to do: write the new keys to the source of the unseal Secret (Git, SOPS, an \
+fn list_leftovers(state: &State) -> Vec<Remark> {
+    let to_do = Remark::task(
+        "write the new keys to the source of the unseal Secret (Git, SOPS, an \
                  operator that syncs it) before you resume that source: it would restore the \
-                 old ones";
+                 old ones",
+    );
     let keys = "the old keys, which alone open the old data, and a copy of the new ones, in \
                 Secrets of the run until `baoctl cleanup` removes them";
-    vec![to_do.into(), keys.into(), source::describe_old_data(state)]
+    vec![
+        to_do.into(),
+        keys.into(),
+        source::describe_old_data(state).into(),
+    ]
 }
 
 /// True for the id of the cluster that a run makes: that of the old data, or any with new keys.

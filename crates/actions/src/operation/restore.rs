@@ -3,6 +3,7 @@
 use super::{Command, OldData, Operation, Profile, Progress, RunKind, Service};
 use baoctl_checks::context::{CheckGroup, CheckedContents, DataOrigin, EndedToken, fact};
 use baoctl_core::journal::{Phase, State};
+use baoctl_core::model::Remark;
 
 pub(super) const COMMAND: Command = Command {
     kind: RunKind::Restore,
@@ -56,7 +57,7 @@ impl Operation for Restore {
         }
     }
 
-    fn list_leftovers(&self, state: &State) -> Vec<String> {
+    fn list_leftovers(&self, state: &State) -> Vec<Remark> {
         let mut tasks = fact::<CheckedContents>(state)
             .unwrap_or_default()
             .list_tasks();

@@ -5,6 +5,7 @@ use baoctl_checks::context::{
     Achievement, CheckedCluster, Request, TriedChange, VerifiedKeys, fact,
 };
 use baoctl_core::journal::{Phase, State};
+use baoctl_core::model::Remark;
 
 pub(super) const COMMAND: Command = Command::of_request(RunKind::MigrateSeal, "migrate-seal");
 
@@ -40,26 +41,30 @@ impl Operation for MigrateSeal {
         "the members serve all data with the old seal"
     }
 
-    fn list_leftovers(&self, state: &State) -> Vec<String> {
+    fn list_leftovers(&self, state: &State) -> Vec<Remark> {
         let mut leftovers = request::list_leftovers(state);
-        leftovers.push("older snapshots still need the old seal or shares".to_owned());
+        leftovers.push("older snapshots still need the old seal or shares".into());
         let request = fact::<CheckedCluster>(state).map(|it| it.request);
         if matches!(request, Some(Request::Seal(seal, _)) if seal.stanza.is_empty()) {
-            leftovers
-                .push("to do: unseal each member with the shares whenever it starts".to_owned());
+            leftovers.push(Remark::task(
+                "unseal each member with the shares whenever it starts",
+            ));
         }
-        leftovers.extend(self.lasting_task(state).map(str::to_owned));
+        leftovers.extend(self.lasting_task(state));
         let warnings = fact::<TriedChange>(state).into_iter().flat_map(|it| it.0);
-        leftovers.into_iter().chain(warnings).collect()
+        leftovers
+            .into_iter()
+            .chain(warnings.map(Remark::from))
+            .collect()
     }
 
     /// A run of 7e6908ac has neither repaired `core/shamir-kek` nor tested it.
-    fn lasting_task(&self, state: &State) -> Option<&'static str> {
+    fn lasting_task(&self, state: &State) -> Option<Remark> {
         let request = fact::<CheckedCluster>(state)?.request;
         let is_to_shares = matches!(request, Request::Seal(seal, _) if seal.stanza.is_empty());
         (is_to_shares && fact::<VerifiedKeys>(state).is_none()).then_some(
-            "to do: if the recovery keys were ever rotated, the leader works with the key of retired shares. \
-             `baoctl rotate-keys` finds out, and repairs it. Until then do not call `sys/rotate/root`",
+            Remark::task("if the recovery keys were ever rotated, the leader works with the key of retired shares. \
+             `baoctl rotate-keys` finds out, and repairs it. Until then do not call `sys/rotate/root`"),
         )
     }
 }

@@ -4,6 +4,7 @@ use super::{Operation, Profile, Service};
 use baoctl_checks::context::{Source, fact};
 use baoctl_checks::contract::{Progress, platform_of};
 use baoctl_core::journal::{Phase, State};
+use baoctl_core::model::Remark;
 use baoctl_core::model::StorageKind;
 use baoctl_platform::PEBBLEDB_LOCK;
 
@@ -19,8 +20,8 @@ pub(super) struct SourceOperation {
     pub(super) service_before: fn(&State) -> Service,
     /// Describes the new cluster once it serves.
     pub(super) served: &'static str,
-    pub(super) list_leftovers: fn(&State) -> Vec<String>,
-    pub(super) lasting_task: fn(&State) -> Option<&'static str>,
+    pub(super) list_leftovers: fn(&State) -> Vec<Remark>,
+    pub(super) lasting_task: fn(&State) -> Option<Remark>,
 }
 
 /// True if no client was served when the run started.
@@ -131,11 +132,11 @@ impl Operation for SourceOperation {
         }
     }
 
-    fn list_leftovers(&self, state: &State) -> Vec<String> {
+    fn list_leftovers(&self, state: &State) -> Vec<Remark> {
         (self.list_leftovers)(state)
     }
 
-    fn lasting_task(&self, state: &State) -> Option<&'static str> {
+    fn lasting_task(&self, state: &State) -> Option<Remark> {
         (self.lasting_task)(state)
     }
 }

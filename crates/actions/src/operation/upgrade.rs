@@ -3,6 +3,7 @@
 use super::{Command, Operation, Profile, Progress, RunKind, Service, request};
 use baoctl_checks::context::{Achievement, ReturnPoint, fact};
 use baoctl_core::journal::{Phase, State};
+use baoctl_core::model::Remark;
 
 pub(super) const COMMAND: Command = Command::of_request(RunKind::Upgrade, "upgrade");
 
@@ -50,12 +51,12 @@ impl Operation for Upgrade {
         }
     }
 
-    fn list_leftovers(&self, state: &State) -> Vec<String> {
+    fn list_leftovers(&self, state: &State) -> Vec<Remark> {
         let mut leftovers = request::list_leftovers(state);
         leftovers.extend(fact::<ReturnPoint>(state).map(|it| {
             // The list of the run's copies has their directory, which a later run changes.
             let name = it.0.path.file_name().unwrap_or_default().display();
-            format!("the snapshot that a rollback restores: {name}")
+            format!("the snapshot that a rollback restores: {name}").into()
         }));
         leftovers
     }

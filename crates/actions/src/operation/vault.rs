@@ -4,6 +4,7 @@ use super::source::{self, SourceOperation};
 use super::{Command, Profile, RunKind, Service, migrate};
 use baoctl_checks::context::{CheckGroup, DataOrigin, ExternalStorage, Source, fact};
 use baoctl_core::journal::State;
+use baoctl_core::model::Remark;
 use baoctl_core::model::StorageKind;
 
 pub(super) const COMMAND: Command = Command {
@@ -33,19 +34,19 @@ pub(super) const VAULT: SourceOperation = SourceOperation {
     lasting_task,
 };
 
-fn list_leftovers(state: &State) -> Vec<String> {
+fn list_leftovers(state: &State) -> Vec<Remark> {
     let stopped = "the old server, stopped, with its data: `baoctl rollback` starts it again. \
                    Uninstall its release when you need no rollback";
-    let all = [stopped].into_iter().chain(lasting_task(state));
+    let all = [stopped.into()].into_iter().chain(lasting_task(state));
     let external = fact::<ExternalStorage>(state).map(|it| it.describe_leftover(state));
-    all.map(str::to_owned).chain(external).collect()
+    all.chain(external.map(Remark::from)).collect()
 }
 
-fn lasting_task(state: &State) -> Option<&'static str> {
+fn lasting_task(state: &State) -> Option<Remark> {
     // No lock keeps a source on Raft from starting.
-    (fact::<Source>(state)?.storage == StorageKind::Raft).then_some(
-        "to do: keep the old Vault at 0 replicas, in Git too, until you uninstall it: if it \
+    (fact::<Source>(state)?.storage == StorageKind::Raft).then_some(Remark::task(
+        "keep the old Vault at 0 replicas, in Git too, until you uninstall it: if it \
          starts, it revokes leases that the new cluster uses. Its chart may ignore a value of 0: \
          see `baoctl docs vault`",
-    )
+    ))
 }

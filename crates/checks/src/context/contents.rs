@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{Context, UNSEAL_NAMESPACE, describe_damage, name_all};
+use baoctl_core::model::Remark;
 use baoctl_storage::barrier::offline::EntryEdits;
 
 /// A snapshot whose entries were decrypted.
@@ -20,13 +21,15 @@ pub struct CheckedContents {
 
 impl CheckedContents {
     /// Lists the manual steps after the restore.
-    pub fn list_tasks(&self) -> Vec<String> {
+    pub fn list_tasks(&self) -> Vec<Remark> {
         let lost = (!self.damaged.is_empty()).then(|| describe_damage(&self.damaged));
         let lost = lost.map(|it| {
-            format!("to do: write again what the restore leaves out of the snapshot: {it}")
+            Remark::task(format!(
+                "write again what the restore leaves out of the snapshot: {it}"
+            ))
         });
-        let sealed = name_all("to do: sealed namespaces answer 503", &self.sealed);
-        let sealed = sealed.map(|it| format!("{it}; {UNSEAL_NAMESPACE}"));
+        let sealed = name_all("sealed namespaces answer 503", &self.sealed);
+        let sealed = sealed.map(|it| Remark::task(format!("{it}; {UNSEAL_NAMESPACE}")));
         lost.into_iter().chain(sealed).collect()
     }
 }

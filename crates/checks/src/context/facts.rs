@@ -18,6 +18,7 @@ use super::{
 };
 use baoctl_bao::{AuditDevice, Mount};
 use baoctl_core::journal::State;
+use baoctl_core::model::Remark;
 use baoctl_core::model::{Finding, ParityCounts, StorageKind};
 use baoctl_platform::{Client, Instance, PreviousRelease, Release, TriedTarget};
 use baoctl_storage::changes::MountChanges;
@@ -139,13 +140,18 @@ facts! {
     ScheduleBranch: "schedule-branch" from "commit-schedule",
     FollowedSchedule: "followed-schedule" from "follow-schedule",
     UnkeptRevision: "unkept-revision" from "keep-revisions",
+    InRepository: "in-repository" from "write-repository",
     KeptSnapshot: "kept-snapshot" from "keep-snapshot",
     Achievement: "achievement" from "roll-members` or `activate-keys",
 }
 
+/// Set if the repository had the change before the run, so that no branch is to be merged.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct InRepository(pub bool);
+
 /// The manual step for a revision of `helm` that the run could not copy; `None` once it has.
 #[derive(Debug, Serialize, Deserialize)]
-pub struct UnkeptRevision(pub Option<String>);
+pub struct UnkeptRevision(pub Option<Remark>);
 
 /// Says which copy of the data a cleanup has kept.
 #[derive(Debug, Serialize, Deserialize)]
@@ -537,7 +543,7 @@ impl LostData {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SuspendedReconcilers {
     /// A reminder for each, with the command that resumes it.
-    pub reminders: Vec<String>,
+    pub reminders: Vec<Remark>,
 }
 
 /// The backup of the source's volume by a system of the platform.

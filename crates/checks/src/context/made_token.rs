@@ -11,6 +11,7 @@ use zeroize::Zeroizing;
 
 use super::{Context, Error, Result};
 use baoctl_core::files::read_if_exists;
+use baoctl_core::model::Remark;
 use baoctl_storage::barrier::offline::EntryEdits;
 
 /// The private file in the run's directory with that token, until the run ends.
@@ -22,7 +23,7 @@ pub struct MadeToken(pub BTreeMap<String, String>);
 
 /// The sentence for the summary on what became of that token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EndedToken(pub String);
+pub struct EndedToken(pub Remark);
 
 impl Context {
     /// Returns the token that this run has made, while this machine has it.

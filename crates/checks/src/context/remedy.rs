@@ -64,12 +64,6 @@ impl Remedy {
         format!("{why}. {hint}")
     }
 
-    /// True if a recorded error has the hint of this remedy.
-    pub fn is_named_in(&self, error: &str) -> bool {
-        let hint = self.add_hint(String::new());
-        !hint.is_empty() && error.contains(&hint)
-    }
-
     /// True if clients should not wait for another try.
     pub const fn is_hopeless(&self) -> bool {
         matches!(self, Self::RollBack | Self::ByHandOrRollBack)

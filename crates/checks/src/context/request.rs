@@ -9,6 +9,7 @@ use super::{
     read_shares,
 };
 use baoctl_core::journal::State;
+use baoctl_core::model::Remark;
 use baoctl_core::model::quote;
 use baoctl_platform::{NewSeal, SealStage, SecretName, ServerChange};
 
@@ -124,7 +125,7 @@ pub struct SilentMounts(pub Vec<String>);
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct RestartFindings {
     /// The manual steps.
-    pub to_do: Vec<String>,
+    pub to_do: Vec<Remark>,
     /// True if a mount no longer answers. The command then ends as failed.
     pub has_lost_mounts: bool,
 }
@@ -163,7 +164,7 @@ pub struct RetiredShares(pub PathBuf);
 pub struct VerifiedKeys {
     pub summary: String,
     /// What the run could not repair, a sentence each.
-    pub tasks: Vec<String>,
+    pub tasks: Vec<Remark>,
 }
 
 /// What a run has reached, in place of the entries that it moved.

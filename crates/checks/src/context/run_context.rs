@@ -309,8 +309,8 @@ impl Context {
     }
 
     /// Shows a line to the operator.
-    pub fn note(&self, level: Level, message: impl Into<String>) {
-        let message = message.into();
+    pub fn note(&self, level: Level, message: impl std::fmt::Display) {
+        let message = message.to_string();
         self.observer.observe(&Event::Note { level, message });
     }
 

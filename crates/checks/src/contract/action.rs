@@ -8,6 +8,7 @@ use serde_json::Value;
 use crate::context::{Context, EstimateBuilder, Fact, Readiness, Result};
 use baoctl_core::event::Confirmation;
 use baoctl_core::journal::Armed;
+use baoctl_core::model::Remark;
 
 /// One action of a step.
 ///
@@ -114,8 +115,8 @@ pub trait Action: Send + Sync {
     }
 
     /// Undoes its effect, also a partial one, and returns the result for people.
-    async fn undo(&self, _: &Context, _: Armed) -> Result<String> {
-        Ok("nothing to undo".to_owned())
+    async fn undo(&self, _: &Context, _: Armed) -> Result<Remark> {
+        Ok("nothing to undo".into())
     }
 }
 
@@ -157,7 +158,7 @@ impl Observation {
     }
 
     /// Returns `Done` with this summary if `is_done`, else `Pending`.
-    pub fn done_if(is_done: bool, summary: impl Into<String>) -> Self {
+    pub fn done_if(is_done: bool, summary: impl Into<Remark>) -> Self {
         Self::from_evidence(is_done.then(|| Evidence::new(summary)))
     }
 }
@@ -180,14 +181,14 @@ pub enum Outcome {
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Evidence {
     /// One line for people.
-    pub summary: String,
+    pub summary: Remark,
     /// Facts by name.
     pub facts: BTreeMap<String, Value>,
 }
 
 impl Evidence {
     /// Creates evidence without facts.
-    pub fn new(summary: impl Into<String>) -> Self {
+    pub fn new(summary: impl Into<Remark>) -> Self {
         Self {
             summary: summary.into(),
             facts: BTreeMap::new(),

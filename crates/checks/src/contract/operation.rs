@@ -8,6 +8,7 @@ use crate::context::{
     ADD_MEMBERS, CheckGroup, DataOrigin, EXAMINE_MEMBERS, JOIN_CLUSTER, PLAN_OVERWRITE, STORE_KEYS,
 };
 use baoctl_core::journal::State;
+use baoctl_core::model::Remark;
 use baoctl_core::model::Syntax;
 
 /// The meaning of a run. No method has a default: a new operation has to answer each.
@@ -29,11 +30,11 @@ pub trait Operation: Sync {
     /// Says where a rollback has led.
     fn describe_rollback(&self, state: &State) -> &'static str;
     /// Lists what a finished run leaves until its cleanup, a sentence each.
-    fn list_leftovers(&self, _: &State) -> Vec<String> {
+    fn list_leftovers(&self, _: &State) -> Vec<Remark> {
         Vec::new()
     }
     /// Returns a task that remains after the cleanup of a finished run.
-    fn lasting_task(&self, _: &State) -> Option<&'static str> {
+    fn lasting_task(&self, _: &State) -> Option<Remark> {
         None
     }
 }

@@ -6,16 +6,10 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::Question;
+use crate::model::Remark;
 use crate::model::{
     ActionStatus, Failure, Finding, Impact, Mode, ParityCounts, StepStatus, Target, Unit,
 };
-
-/// Begins a leftover that is a task. Its first command in backquotes does it.
-pub const TASK: &str = "to do: ";
-/// Begins a leftover that names files or objects which `cleanup` removes.
-pub const KEPT: &str = "kept: ";
-/// Begins a leftover with commands that may follow, each ended by `; `.
-pub const ADVICE: &str = "next, with no cleanup before: ";
 
 /// One event.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -123,7 +117,7 @@ pub enum Event {
         /// Time it took.
         seconds: f64,
         /// Its effect, in words.
-        summary: String,
+        summary: Remark,
     },
     /// A step is done.
     StepFinished {
@@ -229,7 +223,7 @@ pub struct RolledBack {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outage_at_least: Option<f64>,
     /// The leftovers of the run and manual steps, a sentence each.
-    pub leftovers: Vec<String>,
+    pub leftovers: Vec<Remark>,
 }
 
 /// The head of a run.
@@ -362,7 +356,7 @@ pub struct Summary {
     /// Each step.
     pub steps: Vec<StepSummary>,
     /// The leftovers of the run and manual steps, a sentence each.
-    pub leftovers: Vec<String>,
+    pub leftovers: Vec<Remark>,
     /// The path of the report.
     pub report: String,
     /// The path of the journal.

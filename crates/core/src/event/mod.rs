@@ -4,8 +4,8 @@ mod events;
 mod observer;
 
 pub use events::{
-    ADVICE, Banner, Event, KEPT, Level, OutageEstimate, Plan, PlannedAction, PlannedStep,
-    RolledBack, StepSummary, Summary, TASK, TimedEvent,
+    Banner, Event, Level, OutageEstimate, Plan, PlannedAction, PlannedStep, RolledBack,
+    StepSummary, Summary, TimedEvent,
 };
 pub use observer::{
     Answer, ApprovedBy, AutoApprove, Confirmation, Fanout, Observer, Operator, Question,

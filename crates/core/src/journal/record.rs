@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use uuid::Uuid;
 
+use crate::model::Remark;
 use crate::model::{ActionStatus, Failure, Mode, ParityCounts, Target};
 
 /// The version of the format that this tool writes, and the newest that it reads.
@@ -176,7 +177,7 @@ pub enum Record {
         /// Time it took.
         seconds: f64,
         /// Its effect, in words.
-        summary: String,
+        summary: Remark,
         /// Facts for later actions, by name.
         facts: BTreeMap<String, Value>,
         /// Clients may be served by the new cluster.
@@ -230,7 +231,7 @@ pub enum Record {
         #[serde(flatten)]
         action: ActionId,
         /// Its effect, in words.
-        summary: String,
+        summary: Remark,
     },
     /// A process of the run failed, with what it printed last.
     Stopped(Failure),
@@ -257,7 +258,7 @@ pub enum Record {
         #[serde(flatten)]
         action: ActionId,
         /// Its effect, in words.
-        summary: String,
+        summary: Remark,
     },
     /// Every effect is undone.
     RolledBack,

@@ -4,8 +4,6 @@ mod remote;
 
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
-use itertools::Itertools;
-
 pub use self::remote::{CALLER, RemoteCaller, UNTIL_ACTION};
 use super::shell::sudo;
 
@@ -94,8 +92,6 @@ const PROGRAMS: [&str; 8] = [
     "sudo",
     "ssh",
 ];
-/// After these words, a command says when something is due, and is not asked for.
-const TIMES: [&str; 4] = ["until ", "before ", "after ", "next "];
 
 impl Syntax {
     /// Finds the command that these words begin with.
@@ -185,12 +181,12 @@ impl Invocation {
     }
 }
 
-/// Lists the commands in backquotes that a sentence asks for, each with the number of backquotes before it.
-pub fn list_commands(sentence: &str) -> impl Iterator<Item = (usize, &str)> {
-    let parts = sentence.split('`').enumerate().tuples();
-    parts.filter_map(|((_, before), (at, quoted))| {
-        let is_time = TIMES.iter().any(|it| before.ends_with(it));
-        (PROGRAMS.contains(&quoted.split_once(' ')?.0) && !is_time).then_some((at, quoted))
+/// Lists the commands in backquotes, each with the number of backquotes before it.
+pub(super) fn list_commands(sentence: &str) -> impl Iterator<Item = (usize, &str)> {
+    let quoted = sentence.split('`').enumerate().skip(1).step_by(2);
+    quoted.filter(|(_, it)| {
+        it.split_once(' ')
+            .is_some_and(|it| PROGRAMS.contains(&it.0))
     })
 }
 
@@ -246,8 +242,8 @@ mod tests {
     }
 
     #[test]
-    fn time_and_command_of_another_platform_stay_as_they_are() {
-        let sentence = "`baoctl scale` adds them, until `baoctl cleanup`";
+    fn command_of_another_platform_stays_as_it_is() {
+        let sentence = "`baoctl scale` adds them";
         assert_eq!(complete(sentence, " --unit openbao"), sentence);
     }
 }

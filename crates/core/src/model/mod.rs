@@ -5,6 +5,7 @@ mod cluster_address;
 mod counted;
 mod invocation;
 mod meter;
+mod remark;
 mod run;
 mod shell;
 mod target;
@@ -12,10 +13,9 @@ mod target;
 pub use blocking::spawn_blocking;
 pub use cluster_address::{ClusterAddress, strip_scheme};
 pub use counted::counted;
-pub use invocation::{
-    CALLER, Invocation, KeysUse, Reach, RemoteCaller, Syntax, UNTIL_ACTION, list_commands,
-};
+pub use invocation::{CALLER, Invocation, KeysUse, Reach, RemoteCaller, Syntax, UNTIL_ACTION};
 pub use meter::{Meter, SharedMeter, SilentMeter, Unit};
+pub use remark::{Remark, RemarkKind};
 pub use run::{
     ActionStatus, CheckStatus, Failure, Finding, Impact, Mode, ParityCounts, RESOLVE_HAZARD,
     StepStatus,

@@ -142,6 +142,9 @@ pub struct Failure {
     pub next: Vec<String>,
     /// The exit code of the process.
     pub exit_code: u8,
+    /// True if the run cannot succeed any more, and the source still has all data.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_rollback: bool,
 }
 
 /// Numbers of entries by class; see `storage::Parity`.

@@ -51,7 +51,7 @@ fn record() -> impl Strategy<Value = Record> {
                     ActionStatus::AlreadyDone
                 },
                 seconds,
-                summary: String::new(),
+                summary: String::new().into(),
                 facts,
                 serves_clients: false,
             }

@@ -14,6 +14,7 @@ use baoctl_checks::contract::{
 use baoctl_core::event::{Answer, ApprovedBy, Fanout, Operator, Question};
 use baoctl_core::journal::{self, Armed, Journal, State};
 use baoctl_core::model::Impact;
+use baoctl_core::model::Remark;
 use baoctl_engine::{
     Engine, ExecutionPlan, Interrupt, RollbackOptions, RunOutcome, Safeguards, Step, StepAction,
     StepRange,
@@ -96,9 +97,9 @@ impl Action for SwitchOn {
         Ok(vec![format!("{}: off", ctx.step)])
     }
 
-    async fn undo(&self, ctx: &Context, _: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, _: Armed) -> Result<Remark> {
         self.lamps.switch(&ctx.step);
-        Ok("it is off".to_owned())
+        Ok("it is off".into())
     }
 }
 

@@ -208,9 +208,9 @@ fn find_own<'a>(
     }
     // It would override a chart's values, and says more than the documentation.
     if rank.is_none_or(|it| !it.is_sure())
-        && let Some(why) = foreign::find_storage_in_template(checkout, release)
+        && let Some(refusal) = foreign::find_storage_in_template(checkout, release)
     {
-        return Err(Error::Refused(why));
+        return Err(refusal);
     }
     let is_whole =
         |it: &&Installer<'_>| it.rank.is_sure() && (it.unread.is_empty() || !it.layers.is_empty());
@@ -241,7 +241,7 @@ fn find_own<'a>(
     // Whatever else is known about the release counts more than the name of a file.
     match foreign::find_reason(checkout, release, all) {
         Some(reason) if calls.first().is_none_or(|it| !it.rank.is_sure()) => {
-            return Err(Error::Refused(reason));
+            return Err(reason);
         }
         Some(_) => {}
         None => own.extend(guess(is_named_after_chart)),

@@ -27,12 +27,6 @@ const BY_COPY: &str = "Install OpenBao's chart beside it, without data. Stop the
 /// The beginning of the advice for values that baoctl cannot change.
 pub const BY_HAND: &str = "Migrate without --repo";
 
-/// Returns the reason of a refusal, without its advice for the move to Raft.
-pub(crate) fn without_advice(why: &str) -> &str {
-    let ends = [BY_HAND, BY_COPY].into_iter().filter_map(|it| why.find(it));
-    why[..ends.min().unwrap_or(why.len())].trim_end_matches(['.', ' '])
-}
-
 /// Refuses a repository without values of the release.
 pub fn refuse_empty(checkout: &Checkout, release: &Release) -> Error {
     let skipped = match checkout
@@ -48,11 +42,15 @@ pub fn refuse_empty(checkout: &Checkout, release: &Release) -> Error {
         ),
     };
     if let Some(place) = AppList::find_all(checkout).iter().find_map(AppList::place) {
-        return Error::Refused(format!(
-            "{place} names OpenBao in a list of applications, but baoctl finds no configuration of its server for this \
-             cluster.{skipped} If another repository has the values, name that one with --repo. {BY_HAND} otherwise, and set the new values \
-             in that entry before it is applied again: `baoctl docs gitops` lists them"
-        ));
+        return Error::NotMovable {
+            why: format!(
+                "{place} names OpenBao in a list of applications, but baoctl finds no configuration of its server for this \
+                 cluster.{skipped} If another repository has the values, name that one with --repo"
+            ),
+            way: format!(
+                "{BY_HAND} otherwise, and set the new values in that entry before it is applied again: `baoctl docs gitops` lists them"
+            ),
+        };
     }
     Error::Refused(format!(
         "{} has no configuration of release {} in namespace {}: no HelmRelease, Application, chart, kustomization, \
@@ -104,8 +102,9 @@ pub fn find_reason(
     checkout: &Checkout,
     release: &Release,
     others: &[Installer<'_>],
-) -> Option<String> {
+) -> Option<Error> {
     name_others(release, others)
+        .map(Error::Refused)
         .or_else(|| {
             checkout
                 .documents
@@ -118,7 +117,7 @@ pub fn find_reason(
 }
 
 /// Finds file storage in a template that has the server's name in its path.
-pub fn find_storage_in_template(checkout: &Checkout, release: &Release) -> Option<String> {
+pub fn find_storage_in_template(checkout: &Checkout, release: &Release) -> Option<Error> {
     let path = "openbao.*/templates/|(^|/)templates/.*openbao";
     find_template(checkout, release, path, FILE_STORAGE)
 }
@@ -147,19 +146,23 @@ fn find_template(
     release: &Release,
     path: &str,
     pattern: &str,
-) -> Option<String> {
+) -> Option<Error> {
     checkout.files_matching(pattern).into_iter().find_map(|file| {
         let name = file.to_string_lossy();
         // Other tools have a directory `templates` too, and it may hold values of the chart.
         (matches(path, &name) && matches(r"\.(ya?ml|tpl)$", &name)).then_some(())?;
         let text = checkout.read(&file).filter(|it| !matches(r"(?m)^\s*standalone:|^kind: *(HelmRelease|Application)", it))?;
         let line = text.lines().position(|it| matches(pattern, it))? + 1;
-        Some(format!(
-            "{name}:{line} has the server in a template of a chart, which baoctl does not change. {BY_COPY}. While it serves, \
-             `{}` does that with a shorter outage",
-            release.format_move("OLD")
-        ))
+        Some(Error::NotMovable {
+            why: format!("{name}:{line} has the server in a template of a chart, which baoctl does not change"),
+            way: describe_copy(release, "OLD"),
+        })
     })
+}
+
+fn describe_copy(release: &Release, source: &str) -> String {
+    let command = release.format_move(source);
+    format!("{BY_COPY}. While it serves, `{command}` does that with a shorter outage")
 }
 
 /// Says what the Service of a StatefulSet lacks for members to find each other, as a sentence.
@@ -191,29 +194,41 @@ fn describe_service(checkout: &Checkout, set: &Document) -> String {
 }
 
 /// Describes an object that runs a server on file storage without the chart.
-fn describe_object(checkout: &Checkout, release: &Release, document: &Document) -> Option<String> {
+fn describe_object(checkout: &Checkout, release: &Release, document: &Document) -> Option<Error> {
     let (kind, name) = (document.kind(), document.name());
     let runs_server = matches(IMAGE, &document.text) && document.text.contains("server");
     let api = document.api_version();
-    let why = match kind {
-        "Deployment" if runs_server => format!(
-            "the Deployment {name} runs the server, and baoctl changes only releases of the chart. {BY_COPY}. While it serves, `{}` does that with a shorter outage",
-            release.format_move(name)
+    let (why, way) = match kind {
+        "Deployment" if runs_server => (
+            format!(
+                "the Deployment {name} runs the server, and baoctl changes only releases of the chart"
+            ),
+            describe_copy(release, name),
         ),
-        "StatefulSet" if runs_server => format!(
-            "the StatefulSet {name} runs the server, and baoctl changes only values of the chart in Git. \
-             {}{BY_HAND}, and then copy the changed StatefulSet and ConfigMap from the cluster to the repository",
-            describe_service(checkout, document)
+        "StatefulSet" if runs_server => (
+            format!(
+                "the StatefulSet {name} runs the server, and baoctl changes only values of the chart in Git"
+            ),
+            format!(
+                "{}{BY_HAND}, and then copy the changed StatefulSet and ConfigMap from the cluster to the repository",
+                describe_service(checkout, document)
+            ),
         ),
-        "HelmRelease" | "Application" if runs_server => format!(
-            "the {kind} {name} runs the server with another chart than OpenBao's. {BY_COPY}"
+        "HelmRelease" | "Application" if runs_server => (
+            format!("the {kind} {name} runs the server with another chart than OpenBao's"),
+            BY_COPY.to_owned(),
         ),
-        "Vault" | "OpenBao" | "OpenBaoCluster" | "VaultServer" | "Bao" => format!(
-            "an operator makes the server from the {kind} {name} ({api}), and would undo a change of its objects. \
-             {BY_COPY}. To keep the operator, restore into a second {kind} that has `storage: {{raft: {{path: …}}}}` in its \
-             configuration, and a volume for each member"
+        "Vault" | "OpenBao" | "OpenBaoCluster" | "VaultServer" | "Bao" => (
+            format!(
+                "an operator makes the server from the {kind} {name} ({api}), and would undo a change of its objects"
+            ),
+            format!(
+                "{BY_COPY}. To keep the operator, restore into a second {kind} that has `storage: {{raft: {{path: …}}}}` in its \
+                 configuration, and a volume for each member"
+            ),
         ),
         _ => return None,
     };
-    Some(format!("{}: {why}", document.place_of(&["kind".into()])))
+    let why = format!("{}: {why}", document.place_of(&["kind".into()]));
+    Some(Error::NotMovable { why, way })
 }

@@ -115,7 +115,7 @@ impl Action for PlanOverwrite {
         Ok(calls![if ctx.find::<OverwritePlan>().is_none() => "remove the scratch node"])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         undo_trial(ctx, &armed).await
     }
 }
@@ -234,7 +234,7 @@ pub(super) async fn find_later_writes(ctx: &Context) -> Result<Option<String>> {
 }
 
 /// Gives each member the Raft files from before the restore.
-pub(super) async fn return_data(ctx: &Context, armed: &Armed) -> Result<String> {
+pub(super) async fn return_data(ctx: &Context, armed: &Armed) -> Result<Remark> {
     let (platform, members) = (&ctx.platform, ctx.platform.members());
     ctx.stop_members(armed).await?;
     // Before that fact and after that mark, files in place may be those from before.
@@ -250,7 +250,7 @@ pub(super) async fn return_data(ctx: &Context, armed: &Armed) -> Result<String> 
             .return_raft_files(member, &broken_label(ctx), armed)
             .await?;
     }
-    Ok("each member has its own Raft files again".to_owned())
+    Ok("each member has its own Raft files again".into())
 }
 
 /// Ends the outage of a rollback. One machine of several cannot wait for a leader.

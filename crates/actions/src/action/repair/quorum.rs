@@ -184,9 +184,9 @@ async fn write_first_store(
 }
 
 /// Returns the old Raft files, unless the new cluster may have writes that they lack.
-pub(super) async fn return_stores(ctx: &Context, armed: &Armed) -> Result<String> {
+pub(super) async fn return_stores(ctx: &Context, armed: &Armed) -> Result<Remark> {
     let (platform, first) = (&ctx.platform, ctx.first()?);
-    let kept = || Ok("the cluster has served since, and keeps its stores".to_owned());
+    let kept = || Ok("the cluster has served since, and keeps its stores".into());
     if ctx.find::<Achievement>().is_some() || find_leader(ctx).await?.is_some() {
         return kept();
     }
@@ -212,5 +212,5 @@ pub(super) async fn return_stores(ctx: &Context, armed: &Armed) -> Result<String
     for member in platform.members() {
         platform.return_raft_files(&member, &broken, armed).await?;
     }
-    Ok("each member has its own Raft files again".to_owned())
+    Ok("each member has its own Raft files again".into())
 }

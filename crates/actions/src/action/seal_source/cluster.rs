@@ -66,15 +66,13 @@ impl Action for StopCluster {
         Ok(call_each(&ctx.platform.members(), start))
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         let source: Source = ctx.fact()?;
         prepare_source(ctx, &ctx.first()?, source.storage, &armed).await?;
         let end = outage_end_mark(ctx, &ctx.platform.members(), Some(&source.cluster_id)).await?;
         let leader = start_majority(ctx, &armed).await?;
         end_outage(ctx, &leader, end, &armed).await?;
-        Ok(format!(
-            "{leader} leads the source again, with its data as it was"
-        ))
+        Ok(format!("{leader} leads the source again, with its data as it was").into())
     }
 }
 

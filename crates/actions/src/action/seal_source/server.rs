@@ -110,7 +110,7 @@ impl Action for SealServer {
         ])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         let (first, source) = (ctx.first()?, ctx.fact::<Source>()?);
         let node = ctx.node(&first)?;
         prepare_source(ctx, &first, source.storage, &armed).await?;
@@ -143,7 +143,7 @@ impl Action for SealServer {
         if ctx.state.count_intents("switch-to-raft") > 0 {
             clear_followers(ctx, &ctx.followers(), &armed).await;
         }
-        Ok(served)
+        Ok(served.into())
     }
 }
 

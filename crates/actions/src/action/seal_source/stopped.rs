@@ -59,7 +59,7 @@ impl Action for KeepStopped {
         ])
     }
 
-    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<String> {
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         if ctx.state.count_intents("switch-to-raft") > 0 {
             clear_followers(ctx, &ctx.followers(), &armed).await;
         }
@@ -68,6 +68,6 @@ impl Action for KeepStopped {
         } else {
             AS_BEFORE
         };
-        Ok(format!("{} {state}", ctx.first()?))
+        Ok(format!("{} {state}", ctx.first()?).into())
     }
 }

@@ -47,7 +47,7 @@ pub async fn keep_made_token(
 }
 
 /// Revokes the token of a run that is rolled back. Returns the task if the cluster may still take it.
-pub async fn discard_made_token(ctx: &Context, armed: &Armed) -> Result<Option<String>> {
+pub async fn discard_made_token(ctx: &Context, armed: &Armed) -> Result<Option<Remark>> {
     let (file, may_be_valid) = (
         ctx.file(MADE_TOKEN),
         !ctx.is_overwrite() && ctx.find::<RecoveredIndex>().is_some(),
@@ -61,10 +61,10 @@ pub async fn discard_made_token(ctx: &Context, armed: &Armed) -> Result<Option<S
             None => false,
         };
         if !is_revoked {
-            return Ok(Some(format!(
-                "to do: if the cluster takes the root token in {}, revoke it",
+            return Ok(Some(Remark::task(format!(
+                "if the cluster takes the root token in {}, revoke it",
                 file.display()
-            )));
+            ))));
         }
     }
     remove_file(&file)?;

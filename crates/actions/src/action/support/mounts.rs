@@ -49,15 +49,15 @@ pub async fn describe_own_seals(ctx: &Context) -> Vec<String> {
 }
 
 /// Returns a manual step if namespaces are sealed, or may be. It never fails a run or a rollback.
-pub async fn name_sealed_namespaces(ctx: &Context) -> Option<String> {
+pub async fn name_sealed_namespaces(ctx: &Context) -> Option<Remark> {
     let (sealed, unknown) = match read_seals(ctx).await {
         Ok((found, ..)) => (found.sealed, found.unread),
         Err(_) if ctx.find::<Source>()?.namespaces == 0 => return None,
         Err(error) => (Vec::new(), vec![error.to_string()]),
     };
-    let sealed = name_all("to do: sealed namespaces answer 503", &sealed);
+    let sealed = name_all("sealed namespaces answer 503", &sealed);
     let sealed = sealed.map(|it| format!("{it}; {UNSEAL_NAMESPACE}"));
-    let doubt = "to do: find out if namespaces are sealed, which baoctl cannot ask";
+    let doubt = "find out if namespaces are sealed, which baoctl cannot ask";
     let steps = sealed.into_iter().chain(name_all(doubt, &unknown));
-    steps.reduce(|one, other| format!("{one}; {other}"))
+    Remark::join(steps.map(Remark::task))
 }

@@ -26,16 +26,16 @@ fn find_switched(ctx: &Context) -> Option<PreviousRelease> {
 }
 
 /// Copies that revision. Returns a manual step if that fails: clients are served all the same.
-pub(crate) async fn keep_revisions(ctx: &Context, armed: &Armed) -> Result<Option<String>> {
+pub(crate) async fn keep_revisions(ctx: &Context, armed: &Armed) -> Result<Option<Remark>> {
     let Some((keeper, revision)) = find_pruned_revision(ctx) else {
         return Ok(None);
     };
     match keeper.keep_revisions(&revision, ctx.run, armed).await {
         Err(error) if !error.is_transient() => {
-            let task = format!(
-                "to do: a rollback needs helm's revision {revision}, so raise `--history-max` of helm or \
+            let task = Remark::task(format!(
+                "a rollback needs helm's revision {revision}, so raise `--history-max` of helm or \
                  `maxHistory` of Flux. baoctl could not copy it: {error}"
-            );
+            ));
             ctx.note(Level::Warn, &task);
             Ok(Some(task))
         }
@@ -83,7 +83,7 @@ pub(crate) async fn keep_services(ctx: &Context, armed: &Armed) -> Option<String
     match keeper.keep_services(has_served, ctx.run, armed).await {
         Ok(names) if names.is_empty() => None,
         Ok(names) => Some(format!(
-            "move clients off these Services, which lead to the old server until `baoctl cleanup` or Git removes them: {}",
+            "move clients off these Services, which lead to the old server until the cleanup or Git removes them: {}",
             names.join(", ")
         )),
         Err(error) => has_served.then(|| format!(

@@ -92,14 +92,14 @@ async fn check_release_is_on_raft(ctx: &Context) -> Result<()> {
 }
 
 /// Sends clients to `member` only, or to every member again.
-pub async fn route_clients(ctx: &Context, member: Option<String>, armed: &Armed) -> Result<String> {
+pub async fn route_clients(ctx: &Context, member: Option<String>, armed: &Armed) -> Result<Remark> {
     let services = ctx.platform.client_services().await?;
     for service in services.iter().filter(|it| it.only != member) {
         ctx.platform
             .route_clients(&service.name, member.as_deref(), armed)
             .await?;
     }
-    Ok(describe_routes(&services, member))
+    Ok(describe_routes(&services, member).into())
 }
 
 /// Says where Services send clients.
@@ -118,7 +118,7 @@ pub(crate) fn describe_merge(
 ) -> String {
     let verdict = change.add_verdict(result, "; merge it and pull");
     let (root, branch) = (quote(&root.to_string_lossy()), quote(&branch.name));
-    format!("{verdict}, before `baoctl land`. Read it with `git -C {root} show {branch}`")
+    format!("{verdict}, before you run `land`. Read it with `git -C {root} show {branch}`")
 }
 
 /// Names the command that resumes Flux or Argo CD, at the end of a sentence.
@@ -176,7 +176,7 @@ pub async fn start_dependents(ctx: &Context, armed: &Armed) -> Result<()> {
         let (name, command) = (&stopped.name, &stopped.command);
         match ctx.platform.toggle(&stopped, armed).await {
             Ok(()) => ctx.note(Level::Info, format!("started {name} again")),
-            Err(error) => ctx.note(Level::Warn, format!("to do: `{command}`: {error}")),
+            Err(error) => ctx.note(Level::Warn, Remark::task(format!("`{command}`: {error}"))),
         }
     }
     Ok(())

@@ -46,7 +46,7 @@ pub async fn restart_twice_unsealed(ctx: &Context, keys: &Keys, armed: &Armed) -
             await_write(ctx, &members, &keys.token, armed).await?;
             await_own_reads(ctx, member, keys).await;
         } else {
-            let next = "to do: run `baoctl repair` once three voters are healthy";
+            let next = Remark::task("run `baoctl repair` once three voters are healthy");
             ctx.note(Level::Warn, format!("{next}: {member} {UNSEALED_TWICE}"));
         }
     }

@@ -3,7 +3,6 @@
 use super::cluster::clear_raft_files;
 use super::source_cluster::{check_source_is_stopped, list_source_entries};
 use crate::action::prelude::*;
-use baoctl_core::event::TASK;
 use baoctl_storage::{DigestList, SourceState};
 
 /// Returns why the source is not in the state that the preflight checks found.
@@ -167,7 +166,7 @@ pub async fn check_store_is_newest(ctx: &Context) -> Result<()> {
 ///
 /// If the data changed, a sealed member is refused. An unsealed one may have writes of its own, so
 /// no rollback helps: the result is then a task for the operator.
-pub async fn check_replaced_source(ctx: &Context, is_sealed: bool) -> Result<Option<String>> {
+pub async fn check_replaced_source(ctx: &Context, is_sealed: bool) -> Result<Option<Remark>> {
     if !may_have_served_unseen(ctx) {
         return Ok(None);
     }
@@ -176,10 +175,10 @@ pub async fn check_replaced_source(ctx: &Context, is_sealed: bool) -> Result<Opt
     }
     let first = ctx.first()?;
     Ok((!is_data_as_copied(ctx).await?).then(|| {
-        format!(
-            "{TASK}the new cluster lacks what {first} wrote to its old storage after its data was \
+        Remark::task(format!(
+            "the new cluster lacks what {first} wrote to its old storage after its data was \
              copied. Read the changes from that data directory, which stays, and write them again"
-        )
+        ))
     }))
 }
 
@@ -229,11 +228,9 @@ pub fn describe_new_store(ctx: &Context, how: &str) -> Result<Evidence> {
 }
 
 /// Removes an unfinished store from the source's volume, and moves a finished one aside.
-pub async fn discard_new_store(ctx: &Context, armed: &Armed) -> Result<String> {
+pub async fn discard_new_store(ctx: &Context, armed: &Armed) -> Result<Remark> {
     let first = ctx.first()?;
     ctx.platform.discard_migration(&first, armed).await?;
     take_source_off_raft(ctx, armed).await?;
-    Ok(format!(
-        "{first} has no Raft files, except those moved aside"
-    ))
+    Ok(format!("{first} has no Raft files, except those moved aside").into())
 }

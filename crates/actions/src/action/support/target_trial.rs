@@ -30,7 +30,7 @@ pub(in crate::action) async fn try_target(
     for warning in &tried.warnings {
         ctx.note(Level::Warn, warning);
     }
-    evidence.summary = format!("{}; {}", evidence.summary, tried.summary);
+    evidence.summary = format!("{}; {}", evidence.summary, tried.summary).into();
     Ok(evidence.with(&tried))
 }
 

@@ -125,9 +125,9 @@ pub async fn run_trial_restore(
 }
 
 /// Undoes a trial that was interrupted.
-pub async fn undo_trial(ctx: &Context, armed: &Armed) -> Result<String> {
+pub async fn undo_trial(ctx: &Context, armed: &Armed) -> Result<Remark> {
     ctx.platform.discard_scratch(armed).await?;
-    Ok("no scratch node is left".to_owned())
+    Ok("no scratch node is left".into())
 }
 
 /// Removes the scratch node and its copy.

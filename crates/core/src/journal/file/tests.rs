@@ -54,7 +54,7 @@ fn unreadable_record_is_not_written() {
         action: ActionId::new("s", 0, "preflight"),
         status,
         seconds,
-        summary: String::new(),
+        summary: String::new().into(),
         facts: BTreeMap::new(),
         serves_clients: false,
     };

@@ -122,7 +122,7 @@ impl State {
     pub(in crate::journal) fn add(&mut self, seq: u64, time: Timestamp, record: &Record) {
         self.records = seq;
         self.refused = false;
-        self.last_error = None;
+        self.has_lasting_failure = false;
         let before = self.last_at.replace(time);
         match record {
             Record::Started(header) => {
@@ -230,7 +230,7 @@ impl State {
     }
 
     fn stop(&mut self, failure: &Failure) {
-        self.last_error = Some(failure.message.clone());
+        self.has_lasting_failure = failure.needs_rollback;
         let has_acted = |it: &ActionState| it.intents > 0 || it.result.is_some();
         self.refused = REFUSALS.contains(&failure.exit_code)
             && !self.rolling_back

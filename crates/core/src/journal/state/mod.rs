@@ -16,6 +16,7 @@ use outage::Outage;
 
 use super::record::{ActionId, Header, KEEP_SNAPSHOT, LostWrites, RETURN_TO_SOURCE, RunbookText};
 use crate::model::ActionStatus;
+use crate::model::Remark;
 
 /// An action by its step's id and its index in the step, from 0.
 pub type ActionKey = (String, usize);
@@ -65,13 +66,13 @@ pub struct State {
     started_undos: Vec<String>,
     lost_writes: Option<LostWrites>,
     rollback_reason: String,
-    undo_summaries: Vec<(String, String)>,
+    undo_summaries: Vec<(String, Remark)>,
     /// The outage ended during the rollback: the source serves.
     source_serves_again: bool,
     cleaning_up: bool,
     removal_started: bool,
     refused: bool,
-    last_error: Option<String>,
+    has_lasting_failure: bool,
 }
 
 /// The state of one action.
@@ -113,7 +114,7 @@ pub struct ActionResult {
     /// Time it took.
     pub seconds: f64,
     /// Its effect, in words.
-    pub summary: String,
+    pub summary: Remark,
     /// When it was recorded.
     pub at: Timestamp,
 }
@@ -237,7 +238,7 @@ impl State {
     /// The results of the undone actions, in their order.
     ///
     /// Each follows the kind of its action.
-    pub fn undo_summaries(&self) -> &[(String, String)] {
+    pub fn undo_summaries(&self) -> &[(String, Remark)] {
         &self.undo_summaries
     }
 
@@ -267,9 +268,9 @@ impl State {
         !self.removal_started && self.actions.values().any(has_failed)
     }
 
-    /// The error that its last process ended with.
-    pub fn last_error(&self) -> Option<&str> {
-        self.last_error.as_deref()
+    /// True if the run stopped in its outage for a reason that `resume` would meet again.
+    pub fn needs_rollback(&self) -> bool {
+        self.has_lasting_failure && self.is_in_outage()
     }
 
     /// True if its last process was refused before any action.

@@ -57,7 +57,7 @@ fn ended(step: &str, kind: &str, status: ActionStatus, fact: i64) -> Record {
         action: ActionId::new(step, 0, kind),
         status,
         seconds: 2.0,
-        summary: String::new(),
+        summary: String::new().into(),
         facts: BTreeMap::from([("found".into(), json!(fact))]),
         serves_clients: kind == "unseal",
     }
@@ -220,7 +220,7 @@ fn refused_intent_after_rewind_leaves_nothing_open() {
 fn rollback_only_undoes() {
     let undone = |step: &str| Record::Undone {
         action: ActionId::new(step, 0, "k"),
-        summary: String::new(),
+        summary: String::new().into(),
     };
     let forward = [intent("a", "k"), done("a", "k", 1)];
     assert!(fold(&[&forward[..], &[undone("a")]].concat()).is_err());
@@ -377,7 +377,7 @@ fn cleanup_follows_finish_and_rollback() {
         ];
         let undone = Record::Undone {
             action: ActionId::new("a", 0, "k"),
-            summary: String::new(),
+            summary: String::new().into(),
         };
         assert!(fold(&[&records[..], &rollback[..], &[undone]].concat()).is_err());
     }
