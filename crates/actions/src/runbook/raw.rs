@@ -8,6 +8,7 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{self, Deserializer, IntoDeserializer, MapAccess, Visitor};
 use serde_saphyr::Spanned;
 
+use super::load::{missing, unknown};
 use super::model::{Runbook, Step};
 use crate::action::ActionSpec;
 use baoctl_checks::contract::{ManualStep, RunKind};
@@ -123,10 +124,30 @@ impl<'de> Visitor<'de> for ActionVisitor {
     fn visit_str<E: de::Error>(self, kind: &str) -> Result<ActionSpec, E> {
         let nothing = BTreeMap::<&str, u32>::new();
         let map = BTreeMap::from([(kind, nothing)]).into_deserializer();
-        ActionSpec::deserialize(MapAccessDeserializer::new(map))
+        let read = ActionSpec::deserialize(MapAccessDeserializer::new(map));
+        read.map_err(|BareActionError(why)| E::custom(why))
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<ActionSpec, A::Error> {
         ActionSpec::deserialize(MapAccessDeserializer::new(map))
+    }
+}
+
+/// The error of an action without a mapping. The parser would blame the step for a missing field.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct BareActionError(String);
+
+impl de::Error for BareActionError {
+    fn custom<T: fmt::Display>(why: T) -> Self {
+        Self(why.to_string())
+    }
+
+    fn missing_field(field: &'static str) -> Self {
+        Self(missing(field))
+    }
+
+    fn unknown_variant(found: &str, expected: &'static [&'static str]) -> Self {
+        Self(unknown("value", found, expected))
     }
 }
