@@ -27,13 +27,13 @@ steps:
     rollback: starts the members again on their own stores
     actions:
       - suspend-automation
-      - save-stores
+      - save-last-writes
 
   - id: restore
     title: Move all Raft files aside, and give the first member the snapshot
     rollback: starts the members again on their own stores
     actions:
-      - recover-quorum
+      - replace-stores
 
   - id: join
     title: Let the other members join again, and compare every entry

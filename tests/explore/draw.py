@@ -16,7 +16,7 @@ MOMENTS = {
         " replace-source unseal return-unseal-key await-voters compare-entries"
     ),
     "restore": "prepare-snapshot switch-to-raft unseal return-unseal-key await-voters",
-    "overwrite": "plan-overwrite give-up-data save-stores recover-quorum rejoin-members",
+    "overwrite": "plan-overwrite give-up-data save-last-writes replace-stores rejoin-members",
     "scale": "back-up add-members join await-voters compare-entries",
     "upgrade": "try-change set-version roll-members save-return-point save-return-point",
     "migrate-seal": "try-change add-seal roll-members roll-members settle-seal",
@@ -26,7 +26,7 @@ MOMENTS = {
 }
 UNDO_MOMENTS = {
     "migrate-raft": "keep-writes keep-writes switch-to-raft write-migration-lock seal-source",
-    "restore": "recover-quorum save-stores",
+    "restore": "replace-stores save-last-writes",
     "scale": "add-members",
     "upgrade": "set-version",
     "migrate-seal": "update-unseal-secret add-seal",

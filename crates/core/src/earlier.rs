@@ -1,4 +1,4 @@
-//! Translates the earlier names of format 1, those of release 565e4f8, as they are read.
+//! Translates the earlier forms of format 1, most of them of release 565e4f8, as they are read.
 //!
 //! Nothing is written with them, and no stored file is changed.
 
@@ -29,6 +29,11 @@ const ACTIONS: &Names = &[
     ("return-key", "return-unseal-key"),
     ("suspend-actors", "suspend-automation"),
     ("write-tombstone", "write-migration-lock"),
+];
+/// Actions of `restore --overwrite`, for which releases up to bc671fc0 used those of `repair`.
+const OF_OVERWRITE: &Names = &[
+    ("save-stores", "save-last-writes"),
+    ("recover-quorum", "replace-stores"),
 ];
 const PARAMETERS: &Names = &[
     ("effect", "impact"),
@@ -91,6 +96,12 @@ pub const STEPS: &Names = &[
 ];
 /// The action that stood for a manual step. It keeps its position: journals count it.
 pub const PART: &str = "part";
+/// Its `network` has none: the trial of the new members tests that.
+const PARTS: &Names = &[
+    ("volume-backup", "back-up-volume"),
+    ("clients", "check-clients"),
+    ("git", "update-git"),
+];
 /// The last words in the names of the Secrets with the stashed and the temporary keys.
 pub const STASH: &str = "parked";
 pub const TEMPORARY: &str = "throwaway";
@@ -107,12 +118,20 @@ fn rename(fields: &mut Map<String, Value>, names: &Names) {
     }
 }
 
-/// Translates a record of a journal. `has_data` is true once the new cluster may have its data.
-pub(crate) fn translate_record(record: &mut Value, has_data: bool) {
+/// Translates a record of a journal. `has_started` tells if the run has started a kind of action.
+pub(crate) fn translate_record(record: &mut Value, has_started: impl Fn(&str) -> bool) {
     let Some(fields) = record.as_object_mut() else {
         return;
     };
-    for (field, names) in [("kind", ACTIONS), ("mark", VALUES), ("status", VALUES)] {
+    let has_data = ["restore", "operator-migrate", "store-keys"]
+        .into_iter()
+        .any(&has_started);
+    let actions = if has_started("give-up-data") {
+        OF_OVERWRITE
+    } else {
+        ACTIONS
+    };
+    for (field, names) in [("kind", actions), ("mark", VALUES), ("status", VALUES)] {
         if let Some(name) = fields.get(field).and_then(|it| find(names, it.as_str()?)) {
             fields.insert(field.to_owned(), name.into());
         }
@@ -185,7 +204,25 @@ pub fn translate_runbook_start(text: &str) -> &str {
 
 /// Returns a runbook with today's names, each on its line; `None` if it has no earlier one.
 pub fn translate_runbook(text: &str) -> Option<String> {
-    let runbook: Value = serde_saphyr::from_str(text).ok()?;
+    rename_in_runbook(text, &serde_saphyr::from_str(text).ok()?, ACTIONS)
+}
+
+/// Gives a runbook with `plan-overwrite` its own actions; `None` if it has none of a repair.
+pub fn translate_overwrite(text: &str) -> Option<String> {
+    const MARKER: &str = "plan-overwrite";
+    let runbook: Value = serde_saphyr::from_str(text.contains(MARKER).then_some(text)?).ok()?;
+    let steps = runbook["steps"].as_array()?.iter();
+    let mut actions = steps.filter_map(|it| it["actions"].as_array()).flatten();
+    let overwrites = actions.any(|it| it == MARKER || it.get(MARKER).is_some());
+    rename_in_runbook(text, overwrites.then_some(&runbook)?, OF_OVERWRITE)
+}
+
+/// Returns the name of the manual step that a `part` stands for.
+pub fn translate_part(part: &str) -> Option<&'static str> {
+    find(PARTS, part)
+}
+
+fn rename_in_runbook(text: &str, runbook: &Value, actions: &Names) -> Option<String> {
     let document = Document::new(text).ok()?;
     let mut changes = Vec::new();
     for (step, it) in runbook["steps"].as_array()?.iter().enumerate() {
@@ -205,9 +242,9 @@ pub fn translate_runbook(text: &str) -> Option<String> {
                 };
                 changes.extend(found.map(|it| it.location.byte_span).zip(name));
             };
-            change(&[], false, action.as_str().and_then(|it| find(ACTIONS, it)));
+            change(&[], false, action.as_str().and_then(|it| find(actions, it)));
             for (kind, parameters) in action.as_object().into_iter().flatten() {
-                change(&[kind], true, find(ACTIONS, kind));
+                change(&[kind], true, find(actions, kind));
                 for name in parameters.as_object().into_iter().flat_map(Map::keys) {
                     change(&[kind, name], true, find(PARAMETERS, name));
                 }
@@ -247,18 +284,45 @@ mod tests {
         let message = "the seal failed. Nothing is lost: `baoctl rollback` returns to the old storage with its current data";
         for (message, needs_rollback) in [(message, json!(true)), ("it failed", Value::Null)] {
             let mut record = json!({"record": "stopped", "message": message});
-            translate_record(&mut record, false);
+            translate_record(&mut record, |_| false);
             assert_eq!(record["needs_rollback"], needs_rollback);
         }
         let mut record = json!({"record": "result", "kind": "write-repository", "summary": "the repository has it"});
-        translate_record(&mut record, true);
+        translate_record(&mut record, |_| false);
         assert_eq!(record["facts"], json!({"in-repository": true}));
+    }
+
+    #[test]
+    fn actions_of_a_repair_are_renamed_only_in_an_overwrite() {
+        let runbook = |first: &str, second: &str, third: &str| {
+            format!(
+                "# plan-overwrite\nsteps:\n- actions:\n  - {first}\n  - {second}\n  - {third}: {{}}\n"
+            )
+        };
+        for marker in ["plan-overwrite", "plan-overwrite: {}"] {
+            assert_eq!(
+                translate_overwrite(&runbook(marker, "save-stores", "recover-quorum")),
+                Some(runbook(marker, "save-last-writes", "replace-stores"))
+            );
+        }
+        assert_eq!(
+            translate_overwrite(&runbook("plan-repair", "save-stores", "recover-quorum")),
+            None
+        );
+        for (started, kind) in [
+            ("give-up-data", "replace-stores"),
+            ("plan-repair", "recover-quorum"),
+        ] {
+            let mut record = json!({"record": "intent", "kind": "recover-quorum"});
+            translate_record(&mut record, |it| it == started);
+            assert_eq!(record["kind"], kind);
+        }
     }
 
     #[test]
     fn earlier_comparison_keeps_its_counts() {
         let mut record = json!({"record": "result", "facts": {"compared": {"by_leader": 1}}});
-        translate_record(&mut record, true);
+        translate_record(&mut record, |_| false);
         assert_eq!(
             record["facts"],
             json!({"entry-comparison": {"by_voter": 1}})

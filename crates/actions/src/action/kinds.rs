@@ -395,25 +395,32 @@ kinds! { |voters|
         Prerequisite("examine-members", "it needs the diagnosis");
 
     SaveStores {}: "save-stores", Outage, Ordered, [Single] => repair::Repair::Save,
-        Prerequisite("plan-repair or give-up-data", "the consent shows the plan"),
+        Prerequisite("plan-repair", "the consent shows the plan"),
         Prerequisite("suspend-automation", "a Job could initialise an empty member");
 
     RecoverQuorum {}: "recover-quorum", Outage, Ordered, [] => repair::Repair::Recover,
         Prerequisite("save-stores", "it needs the saved store");
 
     RejoinMembers {}: "rejoin-members", Change, Ordered, [AnswersForAddresses] => repair::Repair::Rejoin,
-        Prerequisite("recover-quorum", "members need a leader to join");
+        Prerequisite("recover-quorum or replace-stores", "members need a leader to join");
 
     PlanOverwrite {}: baoctl_checks::context::PLAN_OVERWRITE, Change, Leftover, [Single, Harmless, Diagnosis]
         => repair::PlanOverwrite,
         Prerequisite("examine-members", "it needs today's data"),
-        Deadline("save-stores", "clients would wait for it"),
+        Deadline("save-last-writes", "clients would wait for it"),
         FollowUp("give-up-data", "the operator must agree to the loss");
 
     GiveUpData {}: baoctl_checks::context::GIVE_UP_DATA, Outage, Ordered, [Single] => repair::GiveUpData,
         Prerequisite("plan-overwrite", "the consent shows what would go"),
-        Deadline("save-stores", "members would stop without that consent"),
         FollowUp("rejoin-members", "the snapshot would never serve");
+
+    SaveLastWrites {}: baoctl_checks::context::SAVE_LAST_WRITES, Outage, Ordered, [Single]
+        => repair::SaveLastWrites,
+        Prerequisite("give-up-data", "members would stop without that consent"),
+        Prerequisite("suspend-automation", "a Job could initialise an empty member");
+
+    ReplaceStores {}: "replace-stores", Outage, Ordered, [] => repair::ReplaceStores,
+        Prerequisite("save-last-writes", "a rollback needs every write");
 
     WriteSchedule {}: "write-schedule", Change, Ordered, [Single] => schedule::ScheduleStage::Write,
         FollowUp("try-schedule", "a job that fails would go unnoticed");

@@ -72,7 +72,7 @@ fn describe_group(ctx: &Context, group: CheckGroup) -> Result<Vec<String>> {
     ];
     Ok(match group {
         CheckGroup::Platform | CheckGroup::PlatformWithKey | CheckGroup::Repository => Vec::new(),
-        CheckGroup::Server if ctx.is_repair() => {
+        CheckGroup::Repair | CheckGroup::Overwrite => {
             calls!["each member: GET sys/seal-status, sys/leader"]
         }
         CheckGroup::Server => [of_server, on_raft].concat(),

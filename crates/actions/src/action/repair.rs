@@ -6,6 +6,7 @@ mod followers;
 mod given_up;
 mod leader;
 mod overwrite;
+mod overwrite_stores;
 mod quorum;
 mod rejoin;
 mod replacement;
@@ -16,11 +17,16 @@ mod stores;
 use itertools::Itertools;
 
 pub use self::overwrite::{GiveUpData, PlanOverwrite};
+pub use self::overwrite_stores::{ReplaceStores, SaveLastWrites};
 pub use self::small_cures::unseal_members;
 use super::prelude::*;
 use super::support::cluster::broken_label;
 use super::support::made_token::discard_made_token;
 use super::support::release::start_dependents;
+
+const SAVE_STORES: &str = "save-stores";
+const STOP_AND_SAVE: &str = "each member: stop, and save its store";
+const REOPEN: &str = "each member: start if it is down, unseal if it is sealed";
 
 /// The stages of a repair, in order.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -91,9 +97,7 @@ fn describe_token(ctx: &Context) -> Option<String> {
 /// Says what the repair does, a line each; none if it has nothing to do.
 fn plan_repair(ctx: &Context) -> Result<Vec<String>> {
     let (found, mut lines) = (ctx.fact::<Diagnosis>()?, Vec::new());
-    if ctx.is_overwrite() {
-        return Ok(calls!["all members stop"]);
-    } else if is_recovery(ctx, &found) {
+    if is_recovery(ctx, &found) {
         lines = describe_recovery(ctx, &found, found.choose_store(&ctx.inputs)?);
         lines.extend(describe_token(ctx));
     } else if !found.has_leader {
@@ -125,12 +129,11 @@ impl Action for Repair {
         ctx.find::<Diagnosis>().is_some_and(|it| it.has_leader)
     }
 
-    fn title(&self, ctx: &Context) -> String {
+    fn title(&self, _: &Context) -> String {
         String::from(match self {
             Self::Examine => "start, unseal and examine each member",
             Self::Plan => "decide what to repair",
             Self::Save => "save the data as it is",
-            Self::Recover if ctx.is_overwrite() => "replace the stores",
             Self::Recover => "continue from the most advanced store",
             Self::Rejoin => "let members join again, until all vote",
         })
@@ -145,7 +148,7 @@ impl Action for Repair {
                 "each member that hangs or gets no writes: restart",
             ],
             Self::Plan => Vec::new(),
-            Self::Save if ctx.rewrites_cluster() => calls!["each member: stop, and save its store"],
+            Self::Save if ctx.rewrites_cluster() => calls!["{STOP_AND_SAVE}"],
             Self::Recover if ctx.rewrites_cluster() => {
                 calls!["move all Raft files aside, and write a store for {first} alone"]
             }
@@ -189,7 +192,7 @@ impl Action for Repair {
                 return skip("no member is broken");
             }
             Self::Plan => return Ok(Observation::done_if(true, plan_repair(ctx)?.join("; "))),
-            Self::Recover if !is_recovery(ctx, &ctx.fact()?) && !ctx.is_overwrite() => {
+            Self::Recover if !is_recovery(ctx, &ctx.fact()?) => {
                 return skip("the leader has the data");
             }
             Self::Examine => ctx.find::<Diagnosis>().is_some(),
@@ -205,27 +208,14 @@ impl Action for Repair {
             Self::Examine => diagnosis::examine_members(ctx, &armed).await,
             Self::Plan => bail!("the plan changes nothing"),
             Self::Save => quorum::save_stores(ctx, &armed).await,
-            Self::Recover if ctx.inputs.cluster_address.is_some() => {
-                overwrite::clear_store(ctx, &armed).await
-            }
-            Self::Recover => quorum::place_store(ctx, &armed).await,
+            Self::Recover => quorum::place_store(ctx, SAVE_STORES, &armed).await,
             Self::Rejoin => rejoin::rejoin_members(ctx, &armed).await,
         }
     }
 
-    async fn check_undo(&self, ctx: &Context) -> Result<Option<String>> {
-        if *self != Self::Recover || !ctx.is_overwrite() {
-            return Ok(None);
-        }
-        overwrite::find_later_writes(ctx).await
-    }
-
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
         Ok(match self {
-            Self::Save => calls!["each member: start if it is down, unseal if it is sealed"],
-            Self::Recover if ctx.is_overwrite() => {
-                calls!["each member: stop, move its Raft files aside, return those from before"]
-            }
+            Self::Save => calls!["{REOPEN}"],
             Self::Recover => {
                 calls!["unless the repaired cluster has served: return each member's Raft files"]
             }
@@ -240,9 +230,7 @@ impl Action for Repair {
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
-        if *self == Self::Recover && ctx.is_overwrite() {
-            return overwrite::return_data(ctx, &armed).await;
-        } else if *self == Self::Recover {
+        if *self == Self::Recover {
             return quorum::return_stores(ctx, &armed).await;
         } else if *self == Self::Examine {
             ctx.platform.discard_scratch(&armed).await?;
@@ -251,18 +239,20 @@ impl Action for Repair {
                 task.unwrap_or_else(|| "no scratch node and no token of the run is left".into())
             );
         }
-        let gone = ctx
-            .list_gone()
-            .into_iter()
-            .map(|it| (it, Breakage::NamedGone));
-        let broken = small_cures::open_members(ctx, &gone.collect(), &armed).await?;
-        start_dependents(ctx, &armed).await?;
-        if ctx.is_overwrite() {
-            overwrite::await_old_service(ctx).await?;
-        }
-        Ok(match broken.keys().join(", ") {
-            names if names.is_empty() => "each member is unsealed".into(),
-            names => Remark::task(format!("`baoctl repair`, for {names}")),
-        })
+        reopen_members(ctx, &armed).await
     }
+}
+
+/// Starts and unseals the members on their own stores. Names those that need a repair.
+async fn reopen_members(ctx: &Context, armed: &Armed) -> Result<Remark> {
+    let gone = ctx
+        .list_gone()
+        .into_iter()
+        .map(|it| (it, Breakage::NamedGone));
+    let broken = small_cures::open_members(ctx, &gone.collect(), armed).await?;
+    start_dependents(ctx, armed).await?;
+    Ok(match broken.keys().join(", ") {
+        names if names.is_empty() => "each member is unsealed".into(),
+        names => Remark::task(format!("`baoctl repair`, for {names}")),
+    })
 }

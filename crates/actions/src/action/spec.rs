@@ -182,6 +182,10 @@ pub enum ActionSpec {
     PlanOverwrite {},
     /// Asks for the loss of today's data, and keeps a snapshot of it that no command removes.
     GiveUpData {},
+    /// Stops all members, and adds their last writes to that snapshot.
+    SaveLastWrites {},
+    /// Moves all Raft files aside, and gives the first member the snapshot to restore.
+    ReplaceStores {},
     /// Writes the login and the job of a schedule of backups, or removes them.
     WriteSchedule {},
     /// Runs that job once, and tests its snapshot.

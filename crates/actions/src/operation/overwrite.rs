@@ -3,7 +3,7 @@
 use super::repair::{Repair, list_given_up};
 use super::restore::Restore;
 use super::{Command, Operation, Profile, Progress, RunKind, Service};
-use baoctl_checks::context::{CheckGroup, GIVE_UP_DATA, OverwritePlan, fact};
+use baoctl_checks::context::{CheckGroup, GIVE_UP_DATA, OverwritePlan, SAVE_LAST_WRITES, fact};
 use baoctl_core::journal::{Phase, State};
 use baoctl_core::model::Remark;
 
@@ -18,7 +18,7 @@ impl Operation for Overwrite {
     fn profile(&self) -> &'static Profile {
         const {
             &Profile {
-                checks: &[CheckGroup::Server],
+                checks: &[CheckGroup::Overwrite],
                 consent: Some(GIVE_UP_DATA),
                 ..Profile::of_request("overwrites the data of a cluster", &COMMAND)
             }
@@ -37,7 +37,7 @@ impl Operation for Overwrite {
             self.describe_rollback(run.state)
         } else if self.service(run) == Service::Raft {
             "the members serve the data of the snapshot"
-        } else if run.state.count_intents("save-stores") == 0 {
+        } else if run.state.count_intents(SAVE_LAST_WRITES) == 0 {
             "no member was stopped, and no store replaced"
         } else {
             "members may be stopped or empty; each keeps its Raft files from before the restore"

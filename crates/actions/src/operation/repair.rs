@@ -16,7 +16,7 @@ impl Operation for Repair {
     fn profile(&self) -> &'static Profile {
         const {
             &Profile {
-                checks: &[CheckGroup::Server],
+                checks: &[CheckGroup::Repair],
                 consent: Some("save-stores"),
                 ..Profile::of_request("repairs a cluster", &COMMAND)
             }

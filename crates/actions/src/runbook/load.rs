@@ -67,6 +67,8 @@ pub(super) fn write_voters(text: &str, voters: u32) -> String {
 /// Returns the runbook, with today's names or the earlier ones, or all its type errors.
 fn parse_with_any_names(text: &str) -> std::result::Result<RawRunbook, Vec<TypeError>> {
     check_version(text)?;
+    let overwrite = earlier::translate_overwrite(text);
+    let text = overwrite.as_deref().unwrap_or(text);
     parse_yaml(text).or_else(|first| {
         // The search for all errors takes a pass for each part, so it comes last.
         let translated = earlier::translate_runbook(text)

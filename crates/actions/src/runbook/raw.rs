@@ -94,13 +94,7 @@ fn find_manual_step(action: &ActionSpec) -> Option<ManualStep> {
     let ActionSpec::Part { part } = action else {
         return None;
     };
-    // The trial of the new members tests their `network`.
-    match &**part {
-        "volume-backup" => Some(ManualStep::BackUpVolume),
-        "clients" => Some(ManualStep::CheckClients),
-        "git" => Some(ManualStep::UpdateGit),
-        _ => None,
-    }
+    serde_json::from_value(baoctl_core::earlier::translate_part(part)?.into()).ok()
 }
 
 /// An action as `- kind: {...}`, or as `- kind` when it needs no parameters.

@@ -225,7 +225,8 @@ pub async fn run_preflight(ctx: &Context) -> Result<(Checked, Remedy)> {
             CheckGroup::Source => source = check_source(ctx, findings).await?,
             CheckGroup::OtherRelease => source = other_release::check(ctx, findings).await?,
             CheckGroup::NewMembers => source = cluster::check(ctx, findings).await?,
-            CheckGroup::Server if ctx.is_repair() => source = repair::check(ctx, findings).await?,
+            CheckGroup::Repair => source = repair::check(ctx, findings).await?,
+            CheckGroup::Overwrite => source = overwrite::check(ctx, findings).await?,
             CheckGroup::Server => source = cluster::check_server(ctx, findings).await?,
             CheckGroup::Request => {
                 if next_start::has_unloaded_seal(ctx, findings).await? {

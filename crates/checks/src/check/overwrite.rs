@@ -1,11 +1,34 @@
-//! Checks of a snapshot that replaces the data of a cluster.
+//! Checks of a cluster whose data a snapshot replaces, and of that snapshot.
 
+use super::repair::SurveyedCluster;
 use super::snapshot::{
     UNSEALED_SUMS, check_cluster, check_namespaces, check_seal, check_sealed_sums, check_version,
 };
-use super::{Findings, SnapshotFile};
-use crate::context::{CheckedContents, Context, Diagnosis, Result};
+use super::{Findings, SnapshotFile, keys};
+use crate::context::{CheckedContents, Context, Diagnosis, Remedy, Result, Source};
 use baoctl_storage::barrier::Barrier;
+
+pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Option<Source>> {
+    let Some(cluster) = SurveyedCluster::observe(ctx, findings).await? else {
+        return Ok(None);
+    };
+    if cluster.survey.set_back.is_some() {
+        findings.remedy = Some(Remedy::Repair);
+        findings.fail(
+            "raft-leader",
+            &cluster.situation.verdict,
+            "repair that first",
+        );
+        return Ok(None);
+    }
+    cluster.check_faults(ctx, findings).await;
+    // The snapshot may be of another cluster, with another threshold.
+    if let Some(keys) = keys::check_shares(ctx, findings, 0).await? {
+        keys::check_unseal_secret(ctx, &keys, findings).await?;
+    }
+    cluster.report_leader(findings);
+    Ok(Some(cluster.into_source()))
+}
 
 /// Makes the checks of a restore. Also returns true if the snapshot's audit devices fit the release.
 ///

@@ -10,66 +10,88 @@ use crate::context::{
 use baoctl_core::event::Level;
 use baoctl_core::model::{Invocation, StorageKind, parse_version};
 
+/// A cluster on Raft that may be broken, as the checks find it.
+pub(super) struct SurveyedCluster {
+    pub(super) survey: Survey,
+    pub(super) situation: Situation,
+    version: String,
+}
+
+impl SurveyedCluster {
+    /// Surveys the members, and checks the release. `None` if that is not on Raft.
+    pub(super) async fn observe(ctx: &Context, findings: &mut Findings) -> Result<Option<Self>> {
+        ctx.observe_auto_seal().await;
+        let given = ctx.find_source_keys().await.ok().filter(Keys::has_token);
+        let token = given.as_ref().map(|it| &it.token);
+        let survey = Survey::observe(ctx, token, Duration::ZERO).await?;
+        let release = ctx.platform.release().await?;
+        if survey.set_back.is_none() && !release::check_is_on_raft(&release, findings) {
+            return Ok(None);
+        }
+        if release.find_stanza("initialize").is_some() {
+            let hint = "remove it: each empty member would become a cluster of its own";
+            let why = "the configuration has `initialize`";
+            findings.fail("release-stanzas", why, hint);
+        }
+        Ok(Some(Self {
+            situation: diagnose(&survey, &ctx.list_gone()),
+            survey,
+            version: release.version,
+        }))
+    }
+
+    /// Reports what is wrong with the members.
+    pub(super) async fn check_faults(&self, ctx: &Context, findings: &mut Findings) {
+        check_members(ctx, &self.survey, findings);
+        check_old_storage(ctx, &self.survey, findings).await;
+        check_next_version(ctx, &self.survey, findings);
+        check_situation(ctx, &self.situation, findings);
+    }
+
+    /// Reports the member that leads, and returns it.
+    pub(super) fn report_leader(&self, findings: &mut Findings) -> Option<&str> {
+        let leader = self.situation.leader.as_deref()?;
+        findings.pass("raft-leader", format!("{leader} leads"));
+        Some(leader)
+    }
+
+    pub(super) fn into_source(self) -> Source {
+        Source {
+            version: self.version,
+            storage: StorageKind::Raft,
+            ..Source::default()
+        }
+    }
+}
+
 pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Option<Source>> {
-    ctx.observe_auto_seal().await;
-    let given = ctx.find_source_keys().await.ok().filter(Keys::has_token);
-    let survey = Survey::observe(ctx, given.as_ref().map(|it| &it.token), Duration::ZERO).await?;
-    let (release, situation) = (
-        ctx.platform.release().await?,
-        diagnose(&survey, &ctx.list_gone()),
-    );
-    if survey.set_back.is_none() && !release::check_is_on_raft(&release, findings) {
+    let Some(cluster) = SurveyedCluster::observe(ctx, findings).await? else {
         return Ok(None);
-    }
-    if release.find_stanza("initialize").is_some() {
-        let hint = "remove it: each empty member would become a cluster of its own";
-        let why = "the configuration has `initialize`";
-        findings.fail("release-stanzas", why, hint);
-    }
-    if survey.set_back.is_some() && ctx.is_overwrite() {
-        findings.remedy = Some(Remedy::Repair);
-        findings.fail("raft-leader", &situation.verdict, "repair that first");
-        return Ok(None);
-    }
-    check_members(ctx, &survey, findings);
-    check_old_storage(ctx, &survey, findings).await;
-    check_next_version(ctx, &survey, findings);
-    check_situation(ctx, &situation, findings);
-    check_given_backup(ctx, &situation, findings);
-    let leader = survey
-        .members
-        .iter()
-        .find(|it| Some(&it.member) == situation.leader.as_ref());
-    // The snapshot of a restore may be of another cluster.
+    };
+    let situation = &cluster.situation;
+    cluster.check_faults(ctx, findings).await;
+    check_given_backup(ctx, situation, findings);
+    let mut members = cluster.survey.members.iter();
+    let leader = members.find(|it| Some(&it.member) == situation.leader.as_ref());
     let threshold = leader
-        .filter(|_| !ctx.is_overwrite())
         .and_then(|it| it.status.as_ref())
         .map_or(0, |it| it.t);
     let keys = keys::check_shares(ctx, findings, threshold).await?;
-    if let Some(keys) = keys
-        .as_ref()
-        .filter(|_| ctx.is_overwrite() || situation.list_faults(Cure::GiveUp).next().is_some())
+    if let Some(keys) = &keys
+        && situation.list_faults(Cure::GiveUp).next().is_some()
     {
         // Whatever has initialised that member may have written its own keys there.
         keys::check_unseal_secret(ctx, keys, findings).await?;
     }
-    if let Some(leader) = leader {
-        findings.pass("raft-leader", format!("{} leads", leader.member));
-    } else if ctx.inputs.cluster_address.is_none()
-        && !ctx.is_overwrite()
-        && !situation.may_be_served()
-    {
+    let leader = cluster.report_leader(findings);
+    if leader.is_none() && ctx.inputs.cluster_address.is_none() && !situation.may_be_served() {
         let hint = "unless there is a leader once all are unsealed, the run continues from the most advanced store";
         findings.warn("raft-leader", "no member of this target leads", hint);
     }
-    if let Some(keys) = keys.filter(|_| !ctx.is_overwrite()) {
-        check_token(ctx, leader.map(|it| it.member.as_str()), &keys, findings).await?;
+    if let Some(keys) = keys {
+        check_token(ctx, leader, &keys, findings).await?;
     }
-    Ok(Some(Source {
-        version: release.version,
-        storage: StorageKind::Raft,
-        ..Source::default()
-    }))
+    Ok(Some(cluster.into_source()))
 }
 
 /// Checks the token, or that the keys can make one.

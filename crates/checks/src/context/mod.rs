@@ -69,7 +69,7 @@ pub use mount_answers::{MountAnswers, START_PLUGIN};
 pub(crate) use namespaces::MountedPlugin;
 pub use namespaces::{Namespaces, UNSEAL_NAMESPACE, name_all};
 pub use origin::{CheckGroup, DataOrigin};
-pub use overwrite::{GIVE_UP_DATA, OverwritePlan, PLAN_OVERWRITE};
+pub use overwrite::{GIVE_UP_DATA, OverwritePlan, PLAN_OVERWRITE, SAVE_LAST_WRITES};
 pub use remedy::Remedy;
 pub use repair::{
     ChosenStore, Diagnosis, EXAMINE_MEMBERS, GivenUpFiles, INDEX_GAP, MemberStore, RecoveredIndex,

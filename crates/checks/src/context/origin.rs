@@ -75,6 +75,10 @@ pub enum CheckGroup {
     JoiningServer,
     /// A server that stays on its storage.
     Server,
+    /// A cluster with broken members, or without a quorum.
+    Repair,
+    /// A cluster whose data a snapshot replaces. It may be broken.
+    Overwrite,
     /// A cluster that gets another version, seal or keys, with its platform.
     Request,
 }

@@ -1,4 +1,4 @@
-//! A restore over a cluster that has data. It is a repair that continues from the snapshot.
+//! A restore over a cluster that has data. It examines and rejoins the members as a repair does.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -13,6 +13,9 @@ use baoctl_storage::changes::MountChanges;
 pub const PLAN_OVERWRITE: &str = "plan-overwrite";
 /// The kind of action that its consent is for.
 pub const GIVE_UP_DATA: &str = "give-up-data";
+
+/// The kind of action that stops its members.
+pub const SAVE_LAST_WRITES: &str = "save-last-writes";
 
 /// The comparison of a snapshot with the data that it replaces.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

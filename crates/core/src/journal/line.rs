@@ -106,10 +106,10 @@ pub(super) fn decode(line: &[u8], seq: u64, before: u32, state: &State) -> Resul
         let why = format!("it has the number {} instead of {seq}", read.seq);
         return Err(LineError::Damaged(why));
     }
-    let mut started = state.actions().values().filter(|it| it.has_started());
-    let has_data =
-        started.any(|it| ["restore", "operator-migrate", "store-keys"].contains(&&*it.kind));
-    earlier::translate_record(&mut read.entry, has_data);
+    earlier::translate_record(&mut read.entry, |kind| {
+        let mut all = state.actions().values();
+        all.any(|it| it.kind == kind && it.has_started())
+    });
     let run_facts = read.entry["run_facts"].as_object().cloned();
     Ok(Line {
         run_facts: run_facts.into_iter().flatten().collect(),

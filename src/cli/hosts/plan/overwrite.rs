@@ -4,6 +4,7 @@ use super::migrate::FIRST;
 use super::restore::RESTORE;
 use super::{Flow, Next, Planner, Run, Verb};
 use crate::cli::hosts::flags::list_of_first;
+use baoctl_checks::context::SAVE_LAST_WRITES;
 use baoctl_checks::context::{GIVE_UP_DATA, GONE, OVERWRITE};
 use baoctl_core::model::UNTIL_ACTION;
 
@@ -78,7 +79,7 @@ impl Planner<'_> {
                     words = vec![RESTORE.to_owned(), "--follow".to_owned(), first.id.clone()];
                     words.extend(self.list_address(FIRST)?);
                 }
-                words.push(until("save-stores"));
+                words.push(until(SAVE_LAST_WRITES));
                 self.run(at, &words, &withheld)?;
             }
             self.run(FIRST, &resume(), &[])?;

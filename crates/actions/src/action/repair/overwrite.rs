@@ -1,11 +1,10 @@
-//! What `restore --overwrite` adds to a repair: its plan, its consent, and a rollback after it has served.
+//! The plan of `restore --overwrite`, and the consent to it.
 
-use super::leader::{await_leader, find_leader};
+use super::describe_token;
 use super::replacement::Replacement;
 use super::stores::copy_file;
-use super::{broken_label, describe_token, list_lost_machines};
 use crate::action::prelude::*;
-use crate::action::support::cluster::{list_unsealed_members, rollback_label};
+use crate::action::support::cluster::list_unsealed_members;
 use crate::action::support::run_files::GIVEN_SNAPSHOT;
 use crate::action::support::snapshot_trial::try_snapshot;
 use crate::action::support::trial::undo_trial;
@@ -121,7 +120,7 @@ impl Action for PlanOverwrite {
 }
 
 /// Copies the most advanced store to the file that stays.
-fn keep_newest(ctx: &Context, found: &Diagnosis) -> Result<GivenUpFiles> {
+pub(super) fn keep_newest(ctx: &Context, found: &Diagnosis) -> Result<GivenUpFiles> {
     let (kept, Some(store)) = (ctx.name_overwritten(), found.find_newest()) else {
         return Ok(GivenUpFiles::default());
     };
@@ -177,97 +176,4 @@ impl Action for GiveUpData {
             .map_or("this machine has none", String::as_str);
         Ok(Evidence::new(summary).with(&kept).into())
     }
-}
-
-/// Keeps the data as the members have stopped with it, and chooses the snapshot in its place.
-pub(super) async fn choose_snapshot(ctx: &Context, found: &Diagnosis) -> Result<Outcome> {
-    let newest = found.find_newest();
-    if let (Some(flaw), None) = (
-        newest.and_then(|it| it.flaw.as_ref()),
-        ctx.fact::<OverwritePlan>()?.flaw,
-    ) {
-        bail!(
-            Remedy::RepairAgain,
-            "today's data has changed since its test: {flaw}"
-        );
-    }
-    let mut kept = keep_newest(ctx, found)?;
-    kept.0
-        .extend(super::given_up::keep_given_up(ctx, found, None).await?.0);
-    let mut chosen = MemberStore {
-        member: ctx.platform.node_id(&ctx.first()?)?,
-        file: GIVEN_SNAPSHOT.to_owned(),
-        // No store from before may count as newer.
-        index: found
-            .stores
-            .iter()
-            .map(|it| it.index)
-            .max()
-            .unwrap_or_default(),
-        ..MemberStore::default()
-    };
-    chosen.details.backup = Some(ctx.given_snapshot()?.path.display().to_string());
-    let evidence = Evidence::new(super::stores::describe_stores(&found.stores)).with(found);
-    Ok(evidence.with(&ChosenStore(Some(chosen))).with(&kept).into())
-}
-
-/// Moves the Raft files aside on a machine that joins the first one.
-pub(super) async fn clear_store(ctx: &Context, armed: &Armed) -> Result<Outcome> {
-    let (members, label) = (ctx.platform.members(), broken_label(ctx));
-    ctx.platform
-        .stop_and_move_raft_aside(&members, &label, armed)
-        .await?;
-    Ok(Evidence::new("its Raft files are moved aside")
-        .with(&RecoveredIndex(0))
-        .into())
-}
-
-/// Returns why clients may have written to the restored data. Of several machines, the first one asks.
-pub(super) async fn find_later_writes(ctx: &Context) -> Result<Option<String>> {
-    if ctx.inputs.cluster_address.is_some() || ctx.state.is_restore_received() {
-        return Ok(None);
-    }
-    let has_served = ctx.state.count_intents("rejoin-members") > 0
-        || find_leader(ctx).await?.is_some()
-        || super::quorum::find_advanced_member(ctx).await?.is_some();
-    Ok(has_served.then(|| "the restored data has served clients".to_owned()))
-}
-
-/// Gives each member the Raft files from before the restore.
-pub(super) async fn return_data(ctx: &Context, armed: &Armed) -> Result<Remark> {
-    let (platform, members) = (&ctx.platform, ctx.platform.members());
-    ctx.stop_members(armed).await?;
-    // Before that fact and after that mark, files in place may be those from before.
-    if ctx.find::<RecoveredIndex>().is_some() && !ctx.state.is_restore_received() {
-        platform
-            .stop_and_move_raft_aside(&members, &rollback_label(ctx), armed)
-            .await?;
-    }
-    ctx.mark(Mark::RestoreReceived).await?;
-    platform.discard_migration(&members[0], armed).await?;
-    for member in &members {
-        platform
-            .return_raft_files(member, &broken_label(ctx), armed)
-            .await?;
-    }
-    Ok("each member has its own Raft files again".into())
-}
-
-/// Ends the outage of a rollback. One machine of several cannot wait for a leader.
-pub(super) async fn await_old_service(ctx: &Context) -> Result<()> {
-    let found: Diagnosis = ctx.fact()?;
-    let is_whole =
-        ctx.inputs.cluster_address.is_none() && list_lost_machines(ctx, &found).is_empty();
-    if is_whole && found.rewrites_leader && await_leader(ctx).await.is_err() {
-        ensure!(
-            !list_unsealed_members(ctx).await?.is_empty(),
-            Remedy::OtherShares,
-            "the members have their data again, but stay sealed"
-        );
-        ctx.note(
-            Level::Warn,
-            "no member leads on the data from before: run `baoctl check`",
-        );
-    }
-    ctx.end_outage(Mark::OutageEnded).await
 }

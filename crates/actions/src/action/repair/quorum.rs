@@ -5,7 +5,7 @@
 use super::given_up::keep_given_up;
 use super::leader::find_leader;
 use super::stores::{describe_stores, read_stores};
-use super::{broken_label, is_recovery, overwrite};
+use super::{broken_label, is_recovery};
 use crate::action::prelude::*;
 use crate::action::support::cluster::rollback_label;
 use crate::action::support::opening::read_file;
@@ -14,6 +14,9 @@ use baoctl_checks::check::open_keyring_of;
 use baoctl_core::files::remove_file;
 use baoctl_storage::write_recovered_store;
 
+pub(super) const OTHER_LEADER: &str =
+    "the cluster has lost or elected a leader since its diagnosis";
+
 /// Saves a snapshot of the leader. Without one, stops all members and saves their stores.
 pub(super) async fn save_stores(ctx: &Context, armed: &Armed) -> Result<Outcome> {
     let mut found = ctx.fact::<Diagnosis>()?;
@@ -21,7 +24,7 @@ pub(super) async fn save_stores(ctx: &Context, armed: &Armed) -> Result<Outcome>
     ensure!(
         found.has_leader == leader.is_some(),
         Remedy::RepairAgain,
-        "the cluster has lost or elected a leader since its diagnosis"
+        "{OTHER_LEADER}"
     );
     if let Some(leader) = leader {
         let (keys, file) = (ctx.find_source_keys().await?, ctx.file(BACKUP_SNAPSHOT));
@@ -37,21 +40,36 @@ pub(super) async fn save_stores(ctx: &Context, armed: &Armed) -> Result<Outcome>
             .with(&given_up)
             .into());
     }
+    stop_and_read_stores(ctx, &mut found, armed).await?;
+    let chosen = is_recovery(ctx, &found).then(|| found.choose_store(&ctx.inputs).cloned());
+    record_choice(ctx, &found, chosen.transpose()?).await
+}
+
+/// Stops all members, and saves their stores again. Refuses if that finds less than the diagnosis.
+pub(super) async fn stop_and_read_stores(
+    ctx: &Context,
+    found: &mut Diagnosis,
+    armed: &Armed,
+) -> Result<()> {
     let agreed = found.find_newest().map(|it| it.index);
     ctx.stop_members(armed).await?;
-    read_stores(ctx, &mut found).await?;
+    read_stores(ctx, found).await?;
     ensure!(
         found.find_newest().map(|it| it.index) >= agreed,
         Remedy::RepairAgain,
         "the most advanced store is gone"
     );
-    if ctx.is_overwrite() && is_recovery(ctx, &found) {
-        return overwrite::choose_snapshot(ctx, &found).await;
-    }
-    let chosen = is_recovery(ctx, &found).then(|| found.choose_store(&ctx.inputs).cloned());
-    let chosen = chosen.transpose()?;
-    let given_up = keep_given_up(ctx, &found, chosen.as_ref()).await?;
-    let evidence = Evidence::new(describe_stores(&found.stores)).with(&found);
+    Ok(())
+}
+
+/// Keeps what the chosen store lacks, and records the choice.
+pub(super) async fn record_choice(
+    ctx: &Context,
+    found: &Diagnosis,
+    chosen: Option<MemberStore>,
+) -> Result<Outcome> {
+    let given_up = keep_given_up(ctx, found, chosen.as_ref()).await?;
+    let evidence = Evidence::new(describe_stores(&found.stores)).with(found);
     Ok(evidence.with(&ChosenStore(chosen)).with(&given_up).into())
 }
 
@@ -91,7 +109,9 @@ pub(super) async fn find_advanced_member(ctx: &Context) -> Result<Option<String>
 }
 
 /// Moves all Raft files aside, and gives the first member the chosen store. None starts yet.
-pub(super) async fn place_store(ctx: &Context, armed: &Armed) -> Result<Outcome> {
+///
+/// `saved_by` is the kind of action that has saved the stores.
+pub(super) async fn place_store(ctx: &Context, saved_by: &str, armed: &Armed) -> Result<Outcome> {
     let (platform, first, chosen) = (&ctx.platform, ctx.first()?, find_chosen(ctx)?);
     let index = chosen.index + INDEX_GAP;
     let sound = if chosen.details.damaged.is_empty() {
@@ -101,7 +121,7 @@ pub(super) async fn place_store(ctx: &Context, armed: &Armed) -> Result<Outcome>
     };
     let summary = format!("{first} has each {sound}entry of {}", chosen.name());
     let done = Evidence::new(summary).with(&RecoveredIndex(index));
-    if ctx.state.was_done_earlier("save-stores") || ctx.earlier_intents() > 0 {
+    if ctx.state.was_done_earlier(saved_by) || ctx.earlier_intents() > 0 {
         ensure!(
             find_leader(ctx).await?.is_none(),
             Remedy::RepairAgain,
@@ -129,9 +149,10 @@ pub(super) async fn place_store(ctx: &Context, armed: &Armed) -> Result<Outcome>
 pub(super) async fn replace_lost_store(ctx: &Context, armed: &Armed) -> Result<()> {
     let first = ctx.first()?;
     let runs = ctx.platform.instance(&first).await?.is_some();
-    if !ctx.state.was_done_earlier("recover-quorum")
-        || runs && ctx.reports(&first, |it| it.initialized).await?
-    {
+    let was_placed_earlier = ["recover-quorum", "replace-stores"]
+        .iter()
+        .any(|it| ctx.state.was_done_earlier(it));
+    if !was_placed_earlier || runs && ctx.reports(&first, |it| it.initialized).await? {
         return Ok(());
     }
     let found = read_index(ctx, &first).await?;
