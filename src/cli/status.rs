@@ -10,7 +10,7 @@ use super::target::TargetArgs;
 use crate::attach::find_open_question;
 use crate::session::{
     Chain, Exit, KEEP, MemberStatus, OpenTarget, Result, RunOptions, STOPPED, blocks_new_run,
-    describe_cut_off, describe_max_outage, describe_service, find_leader, find_serving,
+    describe_cut_off, describe_max_outage, describe_service, find_leader_of_run, find_serving,
     has_leader_elsewhere, observe_closed_services, observe_members,
 };
 use crate::ui;
@@ -345,7 +345,7 @@ fn is_source_unsealed(state: &State, members: &[MemberStatus]) -> bool {
     state.is_in_outage()
         && fact::<SealedSource>(state).is_some()
         && find_serving(state, members).is_some()
-        && find_leader(state, members).is_none()
+        && find_leader_of_run(state, members).is_none()
 }
 
 fn print_text(target: &OpenTarget, status: &Status) {

@@ -87,7 +87,10 @@ async fn observe_member(platform: &dyn Platform, member: String) -> MemberStatus
 /// Returns the leader of the cluster on Raft that the run made.
 ///
 /// It has the cluster id of the old data, unless the run started with new keys and data.
-pub fn find_leader<'a>(state: &State, members: &'a [MemberStatus]) -> Option<&'a MemberStatus> {
+pub fn find_leader_of_run<'a>(
+    state: &State,
+    members: &'a [MemberStatus],
+) -> Option<&'a MemberStatus> {
     members.iter().find(|member| {
         let status = member.seal_status.as_ref();
         let is_own = status.is_some_and(|status| {
@@ -107,7 +110,7 @@ pub(crate) fn find_serving<'a>(
     let has_old_data = |status: &SealStatus| status.cluster_id.as_ref() == Some(&old);
     let serves =
         |it: &&MemberStatus| it.is_active() && it.seal_status.as_ref().is_some_and(has_old_data);
-    find_leader(state, members).or_else(|| members.iter().find(serves))
+    find_leader_of_run(state, members).or_else(|| members.iter().find(serves))
 }
 
 /// Asks the members, if the journal says who serves clients. Empty without answers in time.
@@ -197,7 +200,7 @@ fn describe_unrecorded_service(
         return None;
     }
     let member = &find_serving(state, members)?.member;
-    let how = match (find_leader(state, members), state.is_rolling_back()) {
+    let how = match (find_leader_of_run(state, members), state.is_rolling_back()) {
         (Some(_), false) => {
             "the old data from Raft: the outage is over, and `baoctl resume` records its end"
         }
@@ -229,7 +232,7 @@ fn find_contradiction(
 ) -> Option<String> {
     let first = members.first()?;
     let is_rolling_back = state.is_rolling_back();
-    let leader = find_leader(state, members);
+    let leader = find_leader_of_run(state, members);
     let is_served = match find_service(plan, state) {
         Service::Raft => {
             let sealed = members.iter().find_map(|it| {

@@ -2,8 +2,7 @@
 
 use super::prelude::*;
 use super::support::cluster::{
-    ELECTION_LIMIT, active_member, await_active_member, call_each, clear_followers,
-    start_and_unseal, start_majority,
+    ELECTION_LIMIT, call_each, clear_followers, start_and_unseal, start_majority,
 };
 use super::support::peers::remove_next_peer;
 use super::support::release::{
@@ -24,13 +23,13 @@ fn new_members(ctx: &Context) -> Result<Vec<String>> {
 }
 
 /// Returns the leader. Without one, it unseals the members that have joined, then starts all.
-async fn find_leader(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<String> {
-    if let Some(leader) = active_member(ctx).await? {
+async fn ensure_leader(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<String> {
+    if let Some(leader) = ctx.find_active_member().await? {
         return Ok(leader);
     }
     let joined = ctx.find_members(|it| it.initialized).await?;
     start_and_unseal(ctx, &joined, keys, armed).await?;
-    match tokio::time::timeout(ELECTION_LIMIT, await_active_member(ctx)).await {
+    match tokio::time::timeout(ELECTION_LIMIT, ctx.await_active_member()).await {
         Ok(leader) => leader,
         Err(_) => start_majority(ctx, armed).await,
     }
@@ -43,7 +42,7 @@ async fn remove_peers(ctx: &Context, members: &[String], armed: &Armed) -> Resul
     let keys = ctx.find_source_keys().await?;
     let is_new = |peer: &RaftServer| members.iter().any(|member| peer.is_of(member));
     let remove = async || {
-        let leader = ctx.node(&find_leader(ctx, &keys, armed).await?)?;
+        let leader = ctx.node(&ensure_leader(ctx, &keys, armed).await?)?;
         remove_next_peer(leader.as_ref(), is_new, &keys.token, armed).await
     };
     let observe = async || match remove().await {
@@ -101,7 +100,7 @@ impl Action for AddMembers {
         let (new, before) = (new_members(ctx)?, ctx.fact::<PreviousRelease>()?);
         keep_reconcilers_suspended(ctx, &armed).await?;
         let keys = ctx.find_source_keys().await?;
-        let leader = ctx.node(&find_leader(ctx, &keys, &armed).await?)?;
+        let leader = ctx.node(&ensure_leader(ctx, &keys, &armed).await?)?;
         let remaining = find_remaining_members(ctx, leader.as_ref(), &keys.token, &new).await?;
         // The undo of `route-to-first` lets them reach all remaining members again.
         route_clients(ctx, remaining.into_iter().next(), &armed).await?;

@@ -3,7 +3,6 @@
 use itertools::Itertools;
 
 use super::prelude::*;
-use super::support::cluster::active_member;
 use super::support::keys::current_keys;
 use baoctl_core::event::Event;
 use baoctl_core::model::{CheckStatus, Finding};
@@ -17,7 +16,7 @@ const AUTOMATION: &str = "raft-automation";
 
 /// Checks that the number of voters is odd.
 async fn check_voters(ctx: &Context) -> Result<Finding> {
-    let Some(leader) = active_member(ctx).await? else {
+    let Some(leader) = ctx.find_active_member().await? else {
         bail!("no member leads");
     };
     let token = current_keys(ctx).await?.token;
@@ -58,7 +57,7 @@ async fn find_answering(ctx: &Context) -> Vec<String> {
     };
     let mut answering = Vec::new();
     // Other standbys forward the request, and their leader logs it.
-    let leader = active_member(ctx).await.ok().flatten();
+    let leader = ctx.find_active_member().await.ok().flatten();
     for member in ctx.platform.members() {
         if (leader.as_ref() == Some(&member)
             || matches!(ctx.has_standby_reads(&member).await, Ok(true)))

@@ -9,7 +9,7 @@ use itertools::Itertools;
 
 use super::prelude::*;
 use super::support::auto_unseal::{skip_between_seals, skip_without_token};
-use super::support::cluster::{await_active_member, start_and_unseal};
+use super::support::cluster::start_and_unseal;
 use super::support::cluster_copy::list_leader_entries;
 use super::support::parity::replication::{StoreDigests, check_replication};
 use super::support::parity::{
@@ -94,7 +94,7 @@ impl Action for CompareEntries {
         let members = ctx.platform.members();
         start_and_unseal(ctx, &members, &old, &armed).await?;
         restart_twice_unsealed(ctx, &old, &armed).await?;
-        let leader = await_active_member(ctx).await?;
+        let leader = ctx.await_active_member().await?;
         let entries = match sealed {
             Some(entries) => entries,
             None => list_leader_entries(ctx, &leader, &old.token).await?,

@@ -6,7 +6,6 @@ use secrecy::ExposeSecret;
 use zeroize::Zeroizing;
 
 use super::prelude::*;
-use super::support::cluster::await_active_member;
 use baoctl_core::files::{read_if_exists, remove_file, write_keys};
 
 /// The last action of a restore or a repair that has made a token.
@@ -30,7 +29,7 @@ async fn end_token(ctx: &Context, token: &SecretString, armed: &Armed) -> Result
         );
         return Ok(write_keys(out, text)?);
     }
-    let leader = ctx.node(&await_active_member(ctx).await?)?;
+    let leader = ctx.node(&ctx.await_active_member().await?)?;
     match leader.revoke_self(token, armed).await {
         Err(error) if error.status() == Some(403) => Ok(()),
         revoked => Ok(revoked?),

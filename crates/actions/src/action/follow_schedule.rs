@@ -4,7 +4,6 @@
 //! step, because the servers are as they should be.
 
 use super::prelude::*;
-use super::support::rolling::find_leader_or_first;
 use baoctl_platform::{Schedule, ScheduledJob, Scheduler};
 
 /// The action after each operation on a target that has a schedule.
@@ -39,7 +38,7 @@ async fn follow(
     }
     if has_other_data(ctx) {
         let (member, token) = (
-            find_leader_or_first(ctx).await?,
+            ctx.find_leader_or_first().await?,
             ctx.find_source_keys().await?.token,
         );
         let id = ctx.node(&member)?.seal_status().await?.cluster_id;

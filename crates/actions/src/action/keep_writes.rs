@@ -16,7 +16,7 @@ use secrecy::SecretSlice;
 use self::staging::{check_manifest, check_space, plan_staging};
 use self::stores::StoreSurvey;
 use super::prelude::*;
-use super::support::cluster::{await_active_member, rollback_label, start_majority};
+use super::support::cluster::{rollback_label, start_majority};
 use super::support::cluster_copy::save_verified_snapshot;
 use super::support::release::keep_reconcilers_suspended;
 use super::support::run_files::{RETURNED_FILES, hash_run_file};
@@ -47,7 +47,7 @@ impl KeepWrites {
         let tried = async {
             let (keys, path) = (ctx.find_source_keys().await?, ctx.file(CLUSTER_SNAPSHOT));
             ensure!(keys.has_token(), "there is no token: set BAO_TOKEN");
-            let leader = await_active_member(ctx).await?;
+            let leader = ctx.await_active_member().await?;
             save_verified_snapshot(ctx, &leader, &keys.token, &path).await?;
             let Some(armed) = armed else {
                 return check_space(ctx, &self.convert(ctx, DigestList::default()).await?).await;

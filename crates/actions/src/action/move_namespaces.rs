@@ -12,7 +12,7 @@ use itertools::Itertools;
 use serde::Deserialize;
 
 use super::prelude::*;
-use super::support::cluster::{await_active_member, reset_cluster, unseal_node, voter_processes};
+use super::support::cluster::{reset_cluster, unseal_node, voter_processes};
 use super::support::configuration::{find_differences, read_configuration};
 use super::support::release::{apply_switch, raft_switch};
 use baoctl_bao::{Mount, Node};
@@ -171,7 +171,7 @@ async fn unseal_source_cluster(ctx: &Context, first: &str, armed: &Armed) -> Res
     let node = ctx.node(first)?;
     let unsealed = async {
         unseal_node(ctx, node.as_ref(), &old, armed).await?;
-        await_active_member(ctx).await?;
+        ctx.await_active_member().await?;
         Ok(node.seal_status().await?.cluster_id)
     };
     let found = tokio::select! {

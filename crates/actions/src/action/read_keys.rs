@@ -2,7 +2,6 @@
 
 use super::prelude::*;
 use super::support::auto_unseal::skip_without_shares;
-use super::support::cluster::await_active_member;
 
 /// See [`super::ActionSpec::ReadKeys`].
 pub struct ReadKeys;
@@ -64,7 +63,7 @@ impl Action for ReadKeys {
         if ctx.origin().is_served() {
             let ctx = &ctx.of_source();
             let member = if source.storage == StorageKind::Raft {
-                await_active_member(ctx).await?
+                ctx.await_active_member().await?
             } else {
                 ctx.first()?
             };

@@ -2,9 +2,7 @@
 
 use super::prelude::*;
 use super::support::auto_unseal::await_own_unseal;
-use super::support::cluster::{
-    await_active_member, await_cluster_id, describe_clear, voter_processes,
-};
+use super::support::cluster::{await_cluster_id, describe_clear, voter_processes};
 use super::support::new_cluster::is_serving;
 use super::support::release::{check_switch_holds, start_dependents};
 use super::support::source::{
@@ -32,7 +30,7 @@ async fn evidence(ctx: &Context, first: &str) -> Result<Evidence> {
 async fn start_and_serve(ctx: &Context, first: &str, armed: &Armed) -> Result<()> {
     ctx.platform.restart_server(first, armed).await?;
     await_own_unseal(ctx, ctx.node(first)?.as_ref()).await?;
-    await_active_member(ctx).await?;
+    ctx.await_active_member().await?;
     await_cluster_id(ctx, first, &ctx.fact::<Source>()?.cluster_id).await?;
     ctx.end_outage(Mark::OutageEnded).await?;
     start_dependents(ctx, armed).await

@@ -11,9 +11,7 @@ use std::sync::OnceLock;
 use tokio::time::Instant;
 
 use super::prelude::*;
-use super::support::cluster::{
-    active_member, await_active_member, await_status, reset_cluster, start_members, voter_processes,
-};
+use super::support::cluster::{await_status, reset_cluster, start_members, voter_processes};
 use super::support::parity::exact::check_converted_snapshot;
 use super::support::release::check_automation_is_suspended;
 use super::support::run_files::{SealedCopyFiles, hash_run_file};
@@ -151,7 +149,8 @@ async fn observe_cluster(ctx: &Context) -> Result<ClusterState> {
 
 /// True if a leader accepts the temporary token. One that restores answers nothing until it is sealed.
 async fn has_temporary_leader(ctx: &Context) -> Result<bool> {
-    let Some((leader, keys)) = active_member(ctx)
+    let Some((leader, keys)) = ctx
+        .find_active_member()
         .await?
         .zip(ctx.find_temporary_keys().await?)
     else {
@@ -488,7 +487,7 @@ async fn check_restore_target(
             );
         }
     }
-    let leader = await_active_member(ctx).await?;
+    let leader = ctx.await_active_member().await?;
     let node = ctx.node(&leader)?;
     // The first restore invalidates the token, so this also prevents a second one.
     node.lookup_self(&keys.token).await?;

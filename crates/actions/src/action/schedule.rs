@@ -4,7 +4,6 @@ use indicatif::HumanBytes;
 
 use super::prelude::*;
 use super::support::backup_test::verify_backup;
-use super::support::rolling::find_leader_or_first;
 use baoctl_checks::check::wanted_release;
 use baoctl_core::files;
 use baoctl_core::model::{CheckStatus, Invocation};
@@ -81,7 +80,7 @@ pub async fn plan_commit(ctx: &Context) -> Result<Option<(Change, Branch)>> {
 /// Removes the login, unless the timers of other machines may need it.
 async fn remove_login(ctx: &Context, platform: &dyn Scheduler, armed: &Armed) -> Result<()> {
     let (member, token) = (
-        find_leader_or_first(ctx).await?,
+        ctx.find_leader_or_first().await?,
         ctx.find_any_keys().await?.token,
     );
     let is_shared = ctx.platform.stops_sealed_source()
@@ -102,7 +101,10 @@ async fn write_schedule(ctx: &Context, armed: &Armed) -> Result<Evidence> {
     let (platform, schedule) = find_request(ctx)?;
     if !schedule.is_off() {
         ctx.note(Level::Info, "waiting for the first snapshot");
-        let (member, keys) = (find_leader_or_first(ctx).await?, ctx.find_any_keys().await?);
+        let (member, keys) = (
+            ctx.find_leader_or_first().await?,
+            ctx.find_any_keys().await?,
+        );
         platform.write_login(&member, &keys.token, armed).await?;
         platform.write_schedule(schedule, armed).await?;
         return Ok(Evidence::new("the job and its login exist").with(&ScheduleTask(None)));
@@ -137,7 +139,10 @@ async fn test_newest(ctx: &Context, armed: &Armed) -> Result<TriedSchedule> {
         ctx.note(Level::Warn, task);
     }
     ctx.observe_auto_seal().await;
-    let (member, keys) = (find_leader_or_first(ctx).await?, ctx.find_any_keys().await?);
+    let (member, keys) = (
+        ctx.find_leader_or_first().await?,
+        ctx.find_any_keys().await?,
+    );
     let version = ctx.node(&member)?.seal_status().await?.version;
     let status = verify_backup(ctx, file.clone(), (&member, &version), &keys, Some(armed)).await?;
     ensure!(

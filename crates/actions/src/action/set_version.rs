@@ -6,9 +6,7 @@ use super::support::cluster_copy::save_verified_snapshot;
 use super::support::return_point::{
     RETURN_POINT, find_snapshot, is_passed, place_stores, read_leading_version,
 };
-use super::support::rolling::{
-    Pass, await_spokesman, find_leader, has_remote_voters, start_and_open,
-};
+use super::support::rolling::{Pass, await_spokesman, has_remote_voters, start_and_open};
 use super::support::run_files::hash_run_file;
 use super::support::settings::{apply_change, describe_change, describe_restarts, has_change};
 use baoctl_platform::{Release, SealStage, ServerChange};
@@ -90,7 +88,7 @@ impl Action for SetVersion {
             return Ok(None);
         }
         let snapshot = find_snapshot(ctx).await?.path;
-        let why = if find_leader(ctx).await?.is_some() {
+        let why = if ctx.find_leader().await.is_some() {
             "the new version has led"
         } else {
             "no member leads, and the new version may have changed the data"
@@ -159,7 +157,7 @@ impl Action for SaveReturnPoint {
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let (path, keys) = (ctx.file(RETURN_POINT), ctx.find_source_keys().await?);
-        if find_leader(ctx).await?.is_none() {
+        if ctx.find_leader().await.is_none() {
             for member in ctx.platform.members() {
                 start_and_open(ctx, &member, &keys, &armed).await?;
             }
@@ -175,7 +173,7 @@ impl Action for SaveReturnPoint {
         }
         let summary = format!("{entries} entries in {}", path.display());
         let sha256 = hash_run_file(&path).await?;
-        if find_leader(ctx).await?.is_some() {
+        if ctx.find_leader().await.is_some() {
             let message = "next is the point of no return: the new version leads";
             ctx.note(Level::Info, message);
         }

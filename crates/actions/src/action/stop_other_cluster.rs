@@ -9,8 +9,7 @@ use std::path::PathBuf;
 
 use super::prelude::*;
 use super::support::cluster::{
-    await_active_member, list_unsealed_members, outage_end_mark, rollback_label, start_and_unseal,
-    start_members,
+    list_unsealed_members, outage_end_mark, rollback_label, start_and_unseal, start_members,
 };
 use super::support::release::{check_automation_is_suspended, start_dependents};
 use super::support::source_cluster::save_newest_store;
@@ -306,7 +305,7 @@ impl Action for StopOtherCluster {
             start_dependents(ctx, &armed).await?;
             return Ok("the other cluster has its data again, and is not unsealed".into());
         }
-        await_active_member(ctx).await?;
+        ctx.await_active_member().await?;
         ctx.end_outage(end).await?;
         start_dependents(ctx, &armed).await?;
         Ok("the other cluster serves its data again".into())

@@ -9,8 +9,7 @@ use super::support::closed_services::{
     describe_closing, describe_opening, keep_clients_out, open_services,
 };
 use super::support::cluster::{
-    active_member, await_active_member, await_cluster_id, await_status, outage_end_mark,
-    start_and_unseal, voter_processes,
+    await_cluster_id, await_status, outage_end_mark, start_and_unseal, voter_processes,
 };
 use super::support::keys::{check_old_key_is_stashed, current_keys};
 use super::support::release::start_dependents;
@@ -145,7 +144,7 @@ impl Action for Unseal {
             }
         }
         // Followers joined a leader, so there is one; the first member has yet to become it.
-        if self.members != Members::Followers && active_member(ctx).await?.is_none() {
+        if self.members != Members::Followers && ctx.find_active_member().await?.is_none() {
             return Ok(Observation::Pending);
         }
         if self.key == Key::Old && ctx.find::<RestoredVoters>().is_none() {
@@ -220,7 +219,7 @@ impl Unseal {
         let unsealed = join_all(followers.iter().map(unseal)).await;
         unsealed.into_iter().collect::<Result<()>>()?;
         if self.starts_temporary_cluster() {
-            let leader = await_active_member(ctx).await?;
+            let leader = ctx.await_active_member().await?;
             ctx.node(&leader)?
                 .set_stabilization_time(&keys.token, STABILIZATION, armed)
                 .await?;
@@ -243,7 +242,7 @@ impl Unseal {
             outage_end_mark(ctx, &present, Some(&cluster_id)).await?
         };
         let serve = async {
-            let leader = await_active_member(ctx).await?;
+            let leader = ctx.await_active_member().await?;
             await_cluster_id(ctx, &leader, &cluster_id).await?;
             // The restore of a snapshot ends no outage: no client was served before.
             ctx.end_outage(end).await
@@ -277,7 +276,7 @@ impl Unseal {
         let needed = self.needed_members(ctx);
         let end = outage_end_mark(ctx, &needed, None).await?;
         start_and_unseal(ctx, &needed, &keys, armed).await?;
-        let leader = await_active_member(ctx).await?;
+        let leader = ctx.await_active_member().await?;
         // It must accept a token from this run's `init` or from the operator.
         let keys = current_keys(ctx).await?;
         ctx.node(&leader)?.lookup_self(&keys.token).await?;

@@ -186,7 +186,8 @@ pub(super) async fn check_voters(
 /// True if these shares open a snapshot of the leader.
 pub async fn are_shares_in_force(ctx: &Context, shares: &Keys) -> bool {
     let open = async || {
-        let leader = reachable::find_leader(ctx)
+        let leader = ctx
+            .find_active_member()
             .await?
             .map_or_else(|| ctx.first(), Ok)?;
         let (node, token) = (ctx.node(&leader)?, ctx.find_any_keys().await?.token);

@@ -4,7 +4,7 @@ use super::cluster::read_snapshot;
 use super::engines::check_target_engines;
 use super::keys::check_keys;
 use super::origin::check_edition;
-use super::reachable::{self, NO_LEADER, find_leader};
+use super::reachable::{self, NO_LEADER};
 use super::restored_audit::check_restored_audit;
 use super::server::check_seal;
 use super::snapshot::{check_namespaces, check_target};
@@ -106,7 +106,7 @@ async fn check_members(
             away.push(member.as_str());
         }
     }
-    let (id, leader) = ("server-unsealed", find_leader(source).await?);
+    let (id, leader) = ("server-unsealed", source.find_active_member().await?);
     if away.is_empty() && leader.is_some() {
         findings.pass(
             id,

@@ -2,7 +2,7 @@
 
 use super::Findings;
 use crate::context::{Context, Error, Result};
-use baoctl_bao::{Health, SealStatus};
+use baoctl_bao::SealStatus;
 
 const ID: &str = "server-reachable";
 pub(super) const NO_LEADER: &str = "no member leads: clients are not served";
@@ -53,7 +53,7 @@ pub(super) async fn check_cluster(
             return Ok(None);
         }
     }
-    let (member, leads) = match (find_leader(ctx).await?, needed) {
+    let (member, leads) = match (ctx.find_active_member().await?, needed) {
         (Some(leader), _) => (leader, true),
         (None, [follower]) if has_leader => (follower.clone(), false),
         (None, _) => {
@@ -67,14 +67,4 @@ pub(super) async fn check_cluster(
     pass(&format!("{member} {role}"), "OpenBao", &status, findings);
     super::seal::check(ctx, &status, findings).await?;
     Ok(Some((member, leads, status)))
-}
-
-/// Returns the member that leads.
-pub(super) async fn find_leader(ctx: &Context) -> Result<Option<String>> {
-    for member in ctx.running().await? {
-        if let Ok(Health::Active) = ctx.node(&member)?.health().await {
-            return Ok(Some(member));
-        }
-    }
-    Ok(None)
 }

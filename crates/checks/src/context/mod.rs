@@ -17,6 +17,7 @@ pub mod interrupt;
 mod kept_writes;
 mod keys;
 pub mod last_copy;
+mod leader;
 mod made_token;
 mod majority;
 mod member_health;

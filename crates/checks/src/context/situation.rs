@@ -39,7 +39,7 @@ pub struct Situation {
 /// Judges a survey. `gone` are the members whose data the operator has given up.
 pub fn diagnose(survey: &Survey, gone: &[String]) -> Situation {
     let cluster = KeptCluster::choose(survey, gone);
-    let leader = cluster.find_leader();
+    let leader = cluster.choose_leader();
     let is_served = leader.is_some() || cluster.has_leader_elsewhere();
     let set_back = survey.set_back.clone().map(Problem::SetBack);
     let mut faults = Vec::from_iter(set_back.map(|it| Fault::new("the release", "", it)));

@@ -4,7 +4,7 @@ use super::{Flow, Planner, Verb};
 use baoctl_core::model::quote;
 
 impl Planner<'_> {
-    fn find_leader(&self) -> Flow<usize> {
+    fn find_leading_machine(&self) -> Flow<usize> {
         let leaders: Vec<_> = self
             .list_all()?
             .into_iter()
@@ -28,7 +28,7 @@ impl Planner<'_> {
             }
             return self.run_on_each();
         }
-        let leader = self.find_leader()?;
+        let leader = self.find_leading_machine()?;
         self.run(leader, &["backup".to_owned()], &[])?;
         self.notes
             .extend(self.describe_absent().map(|it| format!("warning: {it}")));
@@ -74,7 +74,7 @@ impl Planner<'_> {
             }
             at
         } else {
-            let leader = self.find_leader()?;
+            let leader = self.find_leading_machine()?;
             self.run(leader, &[command.to_owned()], &[])?;
             leader
         };

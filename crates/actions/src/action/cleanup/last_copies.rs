@@ -10,7 +10,6 @@ use uuid::Uuid;
 use super::last_snapshot::{path_of_latest, read_time_of_latest};
 use super::{MovedFiles, list_moved_files};
 use crate::action::prelude::*;
-use crate::action::support::cluster::active_member;
 use crate::action::support::last_writes::last_export;
 use crate::action::support::run_files::{convert_options, open_run_file};
 use baoctl_bao::Node;
@@ -72,7 +71,10 @@ fn list_own_snapshots(ctx: &Context) -> Vec<PathBuf> {
 async fn read_cluster(ctx: &Context) -> Result<Option<CopyContents>> {
     let serves = |it: &baoctl_bao::SealStatus| !it.sealed && it.storage_type == "raft";
     let members = ctx.find_members(serves).await?;
-    let leader = active_member(ctx).await?.filter(|it| members.contains(it));
+    let leader = ctx
+        .find_active_member()
+        .await?
+        .filter(|it| members.contains(it));
     let Some(member) = leader.or(members.first().cloned()) else {
         return Ok(None);
     };

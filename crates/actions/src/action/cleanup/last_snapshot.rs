@@ -9,11 +9,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
 use crate::action::prelude::*;
-use crate::action::support::cluster::{ELECTION_LIMIT, active_member};
+use crate::action::support::cluster::ELECTION_LIMIT;
 use crate::action::support::keys::current_keys;
 use crate::action::support::opening::{is_closed_to, save_member};
 use crate::action::support::return_point::RETURN_POINT;
-use crate::action::support::rolling::find_leader_or_first;
 use crate::action::support::rotation::find_new_shares;
 use crate::action::support::run_files::BACKUP_SNAPSHOT;
 use crate::action::support::seal_opening::{NEEDS_ROOT, ScratchSeal, SealTrial};
@@ -67,7 +66,7 @@ async fn save_opened(ctx: &Context) -> Result<(SnapshotFile, Keys)> {
             .await
             .map_or(keys.shares, |it| it.shares);
     }
-    let member = find_leader_or_first(ctx).await?;
+    let member = ctx.find_leader_or_first().await?;
     let file = save_member(ctx, &member, &keys).await?;
     ensure!(
         file.has_auto_seal() || !keys.shares.is_empty() && !is_closed_to(&file, &keys),
@@ -83,7 +82,7 @@ async fn find_outage(ctx: &Context) -> Result<Option<String>> {
     }
     let unsealed = ctx.find_members(|it| !it.sealed).await?;
     let observe = async || {
-        let mut has_leader = active_member(ctx).await?.is_some();
+        let mut has_leader = ctx.find_active_member().await?.is_some();
         // The leader of a host may be on another machine.
         if !has_leader && ctx.platform.stops_sealed_source() {
             let token = ctx.find_source_keys().await.map(|it| it.token);

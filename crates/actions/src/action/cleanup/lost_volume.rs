@@ -11,7 +11,6 @@ use super::last_copies::{keep_snapshots, name_kept, read_lasting};
 use super::last_snapshot::read_time_of_latest;
 use super::{describe_removal, list_copies_in, remove_copies};
 use crate::action::prelude::*;
-use crate::action::support::rolling::find_leader;
 use baoctl_checks::context::last_copy::{Descent, name_run_snapshots};
 
 /// Removes them if their cluster still serves, and a new snapshot of it has each of their entries.
@@ -31,7 +30,7 @@ impl RemoveEarlierCopies {
         if ctx.state.is_cleaning_up() && read_time_of_latest(ctx) < Some(self.since) {
             return Ok(Vec::new());
         }
-        let Some(leader) = find_leader(ctx).await? else {
+        let Some(leader) = ctx.find_leader().await else {
             return Ok(Vec::new());
         };
         let today = ctx.node(&leader)?.seal_status().await?.cluster_id;

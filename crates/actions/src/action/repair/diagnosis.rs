@@ -3,7 +3,7 @@
 use super::evidence::{blame_closed_members, blame_follower};
 use super::followers::{check_peers, examine_followers};
 use super::is_recovery;
-use super::leader::{await_leader, find_leader};
+use super::leader::{await_leader, connect_leader};
 use super::sealed_entries::decrypt_newest;
 use super::small_cures::{lock_old_data, open_members, restart, restart_stuck, return_to_raft};
 use super::stores::{describe_stores, list_backups, read_snapshot, read_stores};
@@ -51,7 +51,7 @@ async fn check_volume(ctx: &Context, member: &str, is_needed: bool) -> Result<()
 async fn observe(ctx: &Context, armed: &Armed) -> Result<Situation> {
     let keys = ctx.find_source_keys().await?;
     let token = keys.has_token().then_some(&keys.token);
-    if let Some((leader, token)) = find_leader(ctx).await?.zip(token) {
+    if let Some((leader, token)) = connect_leader(ctx).await?.zip(token) {
         // A leader of another cluster refuses the token, and one without a quorum the write.
         let _ = leader.write_probe(token, armed).await;
     }
@@ -269,7 +269,7 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
     // Former members that start would elect a leader of their own.
     if ctx.inputs.cluster_address.is_some()
         && !ctx.rewrites_cluster()
-        && let Some(leader) = find_leader(ctx).await?
+        && let Some(leader) = connect_leader(ctx).await?
     {
         check_peers(ctx, leader.as_ref(), &found).await?;
     }
@@ -297,7 +297,7 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
     let of_leader = add_faults(ctx, &situation, &mut found, armed).await?;
     let leader = match &situation.leader {
         Some(member) if ctx.inputs.cluster_address.is_none() => Some(ctx.node(member)?),
-        _ if ctx.followers().is_empty() => find_leader(ctx).await?,
+        _ if ctx.followers().is_empty() => connect_leader(ctx).await?,
         _ => None,
     };
     let serving = situation

@@ -5,7 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::leader::find_leader;
+use super::leader::connect_leader;
 use super::stores::{fetch_files, save_files};
 use crate::action::prelude::*;
 use crate::action::support::opening::{is_closed_to, read_file};
@@ -178,7 +178,7 @@ async fn examine_running(ctx: &Context, member: &str) -> Result<Option<String>> 
 /// Saves a snapshot of the leader. False if there is none, or no token for it.
 async fn save_leader(ctx: &Context, out: &Path) -> Result<bool> {
     let keys = ctx.find_source_keys().await?;
-    let Some(leader) = find_leader(ctx).await?.filter(|_| keys.has_token()) else {
+    let Some(leader) = connect_leader(ctx).await?.filter(|_| keys.has_token()) else {
         return Ok(false);
     };
     let meter = ctx.meter.as_ref();

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use crate::action::prelude::*;
-use crate::action::support::cluster::active_member;
 use baoctl_bao::{Health, Node};
 use baoctl_checks::context::ask_quorum;
 
@@ -13,7 +12,7 @@ const ELECTIONS: Duration = Duration::from_secs(25);
 /// Returns the active member. One that is given up may lead a cluster of its own.
 async fn find_active(ctx: &Context) -> Result<Option<String>> {
     if ctx.list_gone().is_empty() {
-        return active_member(ctx).await;
+        return ctx.find_active_member().await;
     }
     let mut survey = Survey::observe_servers(ctx).await?;
     survey.named_cluster = ctx.find::<Diagnosis>().and_then(|it| it.cluster_id);
@@ -21,7 +20,7 @@ async fn find_active(ctx: &Context) -> Result<Option<String>> {
 }
 
 /// Returns the leader, or a member that forwards to the leader on another machine.
-pub(super) async fn find_leader(ctx: &Context) -> Result<Option<Arc<dyn Node>>> {
+pub(super) async fn connect_leader(ctx: &Context) -> Result<Option<Arc<dyn Node>>> {
     let node: Arc<dyn Node> = match (&ctx.inputs.cluster_address, find_active(ctx).await?) {
         (Some(cluster), _) => Arc::new(connect_cluster(cluster)?),
         (None, Some(leader)) => return ctx.node(&leader).map(Some),
@@ -47,7 +46,7 @@ pub(super) async fn find_leader(ctx: &Context) -> Result<Option<Arc<dyn Node>>> 
 pub(super) async fn await_leader(ctx: &Context) -> Result<Arc<dyn Node>> {
     let observe = async || {
         let none = Readiness::NotYet("none leads".to_owned());
-        Ok(find_leader(ctx).await?.map_or(none, Readiness::Ready))
+        Ok(connect_leader(ctx).await?.map_or(none, Readiness::Ready))
     };
     let pause = Duration::from_millis(500);
     ctx.wait_for("a leader", ELECTIONS, pause, observe).await

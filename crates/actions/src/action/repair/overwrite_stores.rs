@@ -1,7 +1,7 @@
 //! The outage of `restore --overwrite`: the members stop, and the snapshot replaces their stores.
 
 use super::given_up::keep_given_up;
-use super::leader::{await_leader, find_leader};
+use super::leader::{await_leader, connect_leader};
 use super::overwrite::keep_newest;
 use super::quorum::{
     OTHER_LEADER, find_advanced_member, place_store, record_choice, stop_and_read_stores,
@@ -42,7 +42,7 @@ impl Action for SaveLastWrites {
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let mut found = ctx.fact::<Diagnosis>()?;
         // Its newer data would not have been compared with the snapshot.
-        let has_new_leader = !found.rewrites_leader && find_leader(ctx).await?.is_some();
+        let has_new_leader = !found.rewrites_leader && connect_leader(ctx).await?.is_some();
         ensure!(!has_new_leader, Remedy::RepairAgain, "{OTHER_LEADER}");
         stop_and_read_stores(ctx, &mut found, &armed).await?;
         match ctx.inputs.cluster_address {
@@ -152,7 +152,7 @@ async fn find_later_writes(ctx: &Context) -> Result<Option<String>> {
         return Ok(None);
     }
     let has_served = ctx.state.count_intents("rejoin-members") > 0
-        || find_leader(ctx).await?.is_some()
+        || connect_leader(ctx).await?.is_some()
         || find_advanced_member(ctx).await?.is_some();
     Ok(has_served.then(|| "the restored data has served clients".to_owned()))
 }

@@ -3,7 +3,7 @@
 //! The first member always gets it: a StatefulSet may start no other pod before that one.
 
 use super::given_up::keep_given_up;
-use super::leader::find_leader;
+use super::leader::connect_leader;
 use super::stores::{describe_stores, read_stores};
 use super::{broken_label, is_recovery};
 use crate::action::prelude::*;
@@ -20,7 +20,9 @@ pub(super) const OTHER_LEADER: &str =
 /// Saves a snapshot of the leader. Without one, stops all members and saves their stores.
 pub(super) async fn save_stores(ctx: &Context, armed: &Armed) -> Result<Outcome> {
     let mut found = ctx.fact::<Diagnosis>()?;
-    let leader = find_leader(ctx).await?.filter(|_| !found.rewrites_leader);
+    let leader = connect_leader(ctx)
+        .await?
+        .filter(|_| !found.rewrites_leader);
     ensure!(
         found.has_leader == leader.is_some(),
         Remedy::RepairAgain,
@@ -123,7 +125,7 @@ pub(super) async fn place_store(ctx: &Context, saved_by: &str, armed: &Armed) ->
     let done = Evidence::new(summary).with(&RecoveredIndex(index));
     if ctx.state.was_done_earlier(saved_by) || ctx.earlier_intents() > 0 {
         ensure!(
-            find_leader(ctx).await?.is_none(),
+            connect_leader(ctx).await?.is_none(),
             Remedy::RepairAgain,
             "a member was started meanwhile, and leads"
         );
@@ -163,7 +165,7 @@ pub(super) async fn replace_lost_store(ctx: &Context, armed: &Armed) -> Result<(
     let may_have_served = found.is_none() && ctx.earlier_intents() > 0;
     ensure!(
         !may_have_served
-            && find_leader(ctx).await?.is_none()
+            && connect_leader(ctx).await?.is_none()
             && find_advanced_member(ctx).await?.is_none(),
         Remedy::RepairAgain,
         "{first} has lost its store after the cluster has served"
@@ -208,7 +210,7 @@ async fn write_first_store(
 pub(super) async fn return_stores(ctx: &Context, armed: &Armed) -> Result<Remark> {
     let (platform, first) = (&ctx.platform, ctx.first()?);
     let kept = || Ok("the cluster has served since, and keeps its stores".into());
-    if ctx.find::<Achievement>().is_some() || find_leader(ctx).await?.is_some() {
+    if ctx.find::<Achievement>().is_some() || connect_leader(ctx).await?.is_some() {
         return kept();
     }
     ctx.stop_members(armed).await?;

@@ -1,6 +1,6 @@
 //! Lets members join the leader without their old Raft files, one at a time.
 
-use super::leader::{await_leader, find_leader};
+use super::leader::{await_leader, connect_leader};
 use super::quorum::replace_lost_store;
 use super::small_cures::open_members;
 use super::{broken_label, is_recovery, list_lost_machines};
@@ -105,7 +105,7 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
     // Voters may have restarted since an earlier process.
     if (found.has_leader || ctx.earlier_intents() > 0)
         && ctx.inputs.cluster_address.is_none()
-        && find_leader(ctx).await?.is_none()
+        && connect_leader(ctx).await?.is_none()
     {
         open_members(ctx, &[].into(), armed).await?;
     }

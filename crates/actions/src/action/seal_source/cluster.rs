@@ -5,9 +5,7 @@ use super::shared::{
     check_can_seal, describe_reads, end_outage, evidence, observe_unsealed, read_member,
 };
 use crate::action::prelude::*;
-use crate::action::support::cluster::{
-    active_member, await_active_member, call_each, outage_end_mark, start_majority,
-};
+use crate::action::support::cluster::{call_each, outage_end_mark, start_majority};
 use crate::action::support::sealed_copy::copy_before_seal;
 use baoctl_checks::check::find_source_reconcilers;
 
@@ -32,9 +30,9 @@ impl Action for StopCluster {
 
     async fn read_before(&self, ctx: &Context) -> Result<Evidence> {
         let leader = if ctx.state.is_in_outage() {
-            active_member(ctx).await?
+            ctx.find_active_member().await?
         } else {
-            Some(await_active_member(ctx).await?)
+            Some(ctx.await_active_member().await?)
         };
         read_member(ctx, leader).await
     }
@@ -91,7 +89,7 @@ async fn check_source_can_stop(ctx: &Context) -> Result<()> {
         return copy_before_seal(ctx).await;
     }
     let (leader, token) = (
-        await_active_member(ctx).await?,
+        ctx.await_active_member().await?,
         ctx.find_source_keys().await?.token,
     );
     let configuration = ctx.node(&leader)?.raft_configuration(&token).await?;

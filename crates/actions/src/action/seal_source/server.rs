@@ -7,8 +7,7 @@ use super::shared::{
 use crate::action::prelude::*;
 use crate::action::support::abandoned_data::check_source_is_still_empty;
 use crate::action::support::cluster::{
-    await_active_member, await_status, clear_followers, clear_raft_files, outage_end_mark,
-    unseal_node,
+    await_status, clear_followers, clear_raft_files, outage_end_mark, unseal_node,
 };
 use crate::action::support::source::{is_data_as_copied, record_unseen_service};
 use baoctl_core::model::SilentMeter;
@@ -138,7 +137,7 @@ impl Action for SealServer {
         let node = ctx.node(&first)?;
         let old = ctx.find_source_keys().await?;
         unseal_node(ctx, node.as_ref(), &old, &armed).await?;
-        await_active_member(ctx).await?;
+        ctx.await_active_member().await?;
         end_outage(ctx, &first, end, &armed).await?;
         if ctx.state.count_intents("switch-to-raft") > 0 {
             clear_followers(ctx, &ctx.followers(), &armed).await;

@@ -1,10 +1,9 @@
-//! The members as one cluster: who leads, starting, unsealing and clearing them.
+//! The members as one cluster: starting, unsealing and clearing them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::StreamExt;
 use futures_util::future::join_all;
-use futures_util::stream::FuturesUnordered;
 use tokio::time::timeout;
 
 use super::auto_unseal::await_own_unseal;
@@ -20,42 +19,6 @@ pub(super) const CLEAR_LIMIT: Duration = Duration::from_secs(90);
 pub(crate) const ELECTION_LIMIT: Duration = Duration::from_secs(15);
 /// Attempts to unseal a node that answers with a server error.
 const UNSEAL_ATTEMPTS: u32 = 10;
-
-/// Returns the member that leads, if there is one.
-pub async fn active_member(ctx: &Context) -> Result<Option<String>> {
-    let members = ctx.running().await?;
-    let mut open: FuturesUnordered<_> = members.iter().map(|it| ask_if_active(ctx, it)).collect();
-    while let Some(answer) = open.next().await {
-        if let Some(leader) = answer? {
-            return Ok(Some(leader));
-        }
-    }
-    Ok(None)
-}
-
-/// Returns the member if it leads.
-async fn ask_if_active(ctx: &Context, member: &str) -> Result<Option<String>> {
-    match ctx.node(member)?.health().await {
-        Ok(Health::Active) => Ok(Some(member.to_owned())),
-        Err(error) if !error.is_transient() => Err(error.into()),
-        Ok(_) | Err(_) => Ok(None),
-    }
-}
-
-/// Waits up to a minute until a member leads, and returns it.
-pub async fn await_active_member(ctx: &Context) -> Result<String> {
-    let observe = async || {
-        let members = ctx.running().await?;
-        let answers = ask_all(members.iter().map(|it| ask_if_active(ctx, it)).collect()).await;
-        match answers.into_iter().flatten().find_map(Result::transpose) {
-            Some(leader) => leader.map(Readiness::Ready),
-            None => Ok(Readiness::NotYet("none is active".to_owned())),
-        }
-    };
-    let (limit, pause) = (Duration::from_mins(1), Duration::from_millis(50));
-    ctx.wait_for("the cluster to elect a leader", limit, pause, observe)
-        .await
-}
 
 /// Returns the members that are unsealed, and so may serve clients.
 pub async fn list_unsealed_members(ctx: &Context) -> Result<Vec<String>> {
@@ -223,7 +186,7 @@ pub async fn start_and_unseal(
 /// Starts and unseals all members, waits until one leads, and returns it.
 pub async fn start_cluster(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<String> {
     start_and_unseal(ctx, &ctx.platform.members(), keys, armed).await?;
-    await_active_member(ctx).await
+    ctx.await_active_member().await
 }
 
 /// Starts and unseals every member until one leads, and returns that one.
@@ -239,7 +202,7 @@ pub async fn start_majority(ctx: &Context, armed: &Armed) -> Result<String> {
     let started = join_all(members.iter().map(start)).await;
     let mut failed = members.iter().zip(started);
     let failed = failed.find_map(|(member, it)| Some((member, it.err()?)));
-    match (await_active_member(ctx).await, failed) {
+    match (ctx.await_active_member().await, failed) {
         (Ok(leader), Some((member, why))) => {
             let note = format!("{leader} leads, but {member} does not serve: {why}");
             ctx.note(Level::Warn, note);

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use super::cluster::await_active_member;
 use super::rolling::{await_spokesman, has_remote_voters};
 use super::run_files::{
     BACKUP_SNAPSHOT, SealedCopyFiles, convert_options, hash_run_file, open_and_remove,
@@ -33,7 +32,7 @@ pub async fn back_up_cluster(ctx: &Context) -> Result<Backup> {
     let leader = if has_remote_voters(ctx) {
         await_spokesman(ctx).await?
     } else {
-        await_active_member(ctx).await?
+        ctx.await_active_member().await?
     };
     let keys = ctx.find_source_keys().await?;
     let archive = ctx.file(BACKUP_SNAPSHOT);

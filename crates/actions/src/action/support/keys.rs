@@ -3,7 +3,6 @@
 use secrecy::ExposeSecret;
 
 use super::auto_unseal::skip_without_shares;
-use super::cluster::active_member;
 use crate::action::prelude::*;
 use baoctl_core::model::ActionStatus;
 use baoctl_platform::SecretData;
@@ -77,7 +76,7 @@ async fn permanent_keys(ctx: &Context, own: Option<Keys>) -> Result<Keys> {
     let unseal = unseal.filter(|it| unseal_key_of(Some(it)) != unseal_key_of(stashed.as_ref()));
     found.extend(unseal.as_ref().and_then(Keys::from_secret).map(Ok));
     found.extend(own.map(Ok));
-    let leader = active_member(ctx).await?;
+    let leader = ctx.find_active_member().await?;
     let leader = leader.map(|leader| ctx.node(&leader)).transpose()?;
     let mut refused = None;
     for keys in found {

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use super::cluster::list_unsealed_members;
 pub use super::cluster::observe_client_writes;
-use super::cluster::{await_active_member, list_unsealed_members};
 use super::cluster_copy::save_verified_snapshot;
 use super::keys::current_keys;
 use super::new_cluster::is_serving;
@@ -21,7 +21,7 @@ use baoctl_core::model::ParityCounts;
 use baoctl_platform::PreviousRelease;
 
 /// Returns the member that leads the new cluster.
-async fn find_leader(ctx: &Context) -> Result<String> {
+async fn await_new_leader(ctx: &Context) -> Result<String> {
     ensure!(
         ctx.auto_seal().is_none() || ctx.find_source_keys().await?.has_token(),
         "there is no token: set BAO_TOKEN"
@@ -41,7 +41,7 @@ async fn find_leader(ctx: &Context) -> Result<String> {
     };
     if unsealed.len() > ctx.platform.members().len() / 2 || unsealed.len() == 1 && is_alone().await
     {
-        let leader = await_active_member(ctx).await?;
+        let leader = ctx.await_active_member().await?;
         let status = ctx.node(&leader)?.seal_status().await?;
         let is_expected = ctx.has_stored_keys() || status.cluster_id == Some(source.cluster_id);
         if status.storage_type == "raft" && is_expected {
@@ -64,7 +64,7 @@ pub async fn count_lost_writes(ctx: &Context) -> Result<Option<ParityCounts>> {
             return_point::count_changes(ctx, ctx.file(GIVEN_SNAPSHOT)).await?,
         ));
     }
-    let leader = find_leader(ctx).await?;
+    let leader = await_new_leader(ctx).await?;
     if ctx.inputs.request.is_some() {
         return Ok(Some(return_point::count_lost_writes(ctx, &leader).await?));
     }
@@ -111,7 +111,7 @@ pub async fn export_new_cluster(ctx: &Context, to: &Path) -> Result<u64> {
     if ctx.is_overwrite() {
         return overwritten::save_restored(ctx, to).await;
     }
-    let leader = find_leader(ctx).await?;
+    let leader = await_new_leader(ctx).await?;
     let token = current_keys(ctx).await?.token;
     Ok(save_verified_snapshot(ctx, &leader, &token, to).await?.0)
 }

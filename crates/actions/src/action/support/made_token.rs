@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use secrecy::ExposeSecret;
 
-use super::cluster::active_member;
 use crate::action::prelude::*;
 use baoctl_core::files::{remove_file, write_keys};
 use baoctl_storage::SnapshotReader;
@@ -53,7 +52,7 @@ pub async fn discard_made_token(ctx: &Context, armed: &Armed) -> Result<Option<R
         !ctx.is_overwrite() && ctx.find::<RecoveredIndex>().is_some(),
     );
     if let Some(token) = ctx.read_made_token()?.filter(|_| may_be_valid) {
-        let is_revoked = match active_member(ctx).await? {
+        let is_revoked = match ctx.find_active_member().await? {
             Some(leader) => {
                 let revoked = ctx.node(&leader)?.revoke_self(&token, armed).await;
                 revoked.err().is_none_or(|it| it.status() == Some(403))

@@ -1,11 +1,10 @@
 //! Asks each mount whether it answers, and each namespace whether it is sealed, around restarts.
 
-use super::rolling::find_leader_or_first;
 use crate::action::prelude::*;
 
 /// Reads the namespaces from the leader, or from this machine's member.
 async fn read_seals(ctx: &Context) -> Result<(Namespaces, String, SecretString)> {
-    let member = find_leader_or_first(ctx).await?;
+    let member = ctx.find_leader_or_first().await?;
     let token = ctx.find_source_keys().await?.token;
     let children = ctx.fact::<Source>()?.namespaces;
     let found = Namespaces::read(ctx.node(&member)?.as_ref(), &token, children).await?;

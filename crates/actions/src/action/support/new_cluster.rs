@@ -1,6 +1,6 @@
 //! Observes whether the new cluster serves clients, could do so, or never has.
 
-use super::cluster::{active_member, await_answer, voter_processes};
+use super::cluster::{await_answer, voter_processes};
 use super::served_store::find_served_store;
 use crate::action::prelude::*;
 
@@ -9,7 +9,7 @@ pub async fn is_serving(ctx: &Context) -> Result<bool> {
     if ctx.is_temporary_cluster() {
         return Ok(false);
     }
-    let Some(leader) = active_member(ctx).await? else {
+    let Some(leader) = ctx.find_active_member().await? else {
         return Ok(false);
     };
     let status = ctx.node(&leader)?.seal_status().await?;

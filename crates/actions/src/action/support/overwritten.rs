@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::cluster::{active_member, broken_label, list_unsealed_members};
+use super::cluster::{broken_label, list_unsealed_members};
 use super::opening::{is_closed_to, read_file};
 use crate::action::prelude::*;
 use baoctl_core::model::Invocation;
@@ -15,7 +15,7 @@ pub async fn save_restored(ctx: &Context, to: &Path) -> Result<u64> {
         "the members have their data from before the restore again"
     );
     let unsealed = list_unsealed_members(ctx).await?.into_iter().next();
-    let Some(member) = active_member(ctx).await?.or(unsealed) else {
+    let Some(member) = ctx.find_active_member().await?.or(unsealed) else {
         bail!("no member is unsealed");
     };
     ctx.save_served_data(&member, to).await?;

@@ -2,7 +2,7 @@
 
 use super::closed_services::reclaim_services;
 use super::cluster::{ELECTION_LIMIT, start_and_unseal};
-use super::rolling::{await_write, find_leader, read_voters, step_down};
+use super::rolling::{await_write, read_voters, step_down};
 use super::voters::read_raft_id;
 use crate::action::prelude::*;
 use baoctl_bao::Node;
@@ -34,7 +34,7 @@ pub async fn restart_member(
 /// No run can keep an unseal hook from doing that: see [`RaftLog`]. Such a leader ignores
 /// `sys/step-down`, so clients wait for one election.
 pub async fn restart_twice_unsealed(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<()> {
-    let (mut members, leader) = (ctx.platform.members(), find_leader(ctx).await?);
+    let (mut members, leader) = (ctx.platform.members(), ctx.find_leader().await);
     members.sort_by_key(|it| Some(it) == leader.as_ref());
     for member in &members {
         if !RaftLog::read(ctx, member).await.is_unsealed_twice() {
@@ -108,7 +108,7 @@ pub async fn cure_services(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<
 
 /// Returns the members with the leader last, so that clients wait for one election only.
 async fn order_restarts(ctx: &Context, mut members: Vec<String>) -> Result<Vec<String>> {
-    let leader = find_leader(ctx).await?;
+    let leader = ctx.find_leader().await;
     members.sort_by_key(|it| Some(it) == leader.as_ref());
     Ok(members)
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::cluster::rollback_label;
 use super::opening::{is_closed_to, read_file};
-use super::rolling::{await_spokesman, find_leader, has_remote_voters, read_voters};
+use super::rolling::{await_spokesman, has_remote_voters, read_voters};
 use super::run_files::{WRITTEN_STORE, hash_run_file};
 use crate::action::prelude::*;
 use baoctl_core::files::remove_file;
@@ -19,7 +19,7 @@ pub use baoctl_checks::context::RETURN_POINT;
 pub async fn read_leading_version(ctx: &Context) -> Result<String> {
     let member = await_spokesman(ctx).await?;
     let node = ctx.node(&member)?;
-    if !has_remote_voters(ctx) || find_leader(ctx).await?.is_some() {
+    if !has_remote_voters(ctx) || ctx.find_leader().await.is_some() {
         return Ok(node.seal_status().await?.version);
     }
     let voters = read_voters(ctx, node.as_ref()).await?;

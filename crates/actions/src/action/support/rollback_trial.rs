@@ -4,7 +4,6 @@ use super::change_trial::test_start;
 use super::lost_writes::{needs_seal_test, test_seal_of_source};
 use super::opening::save_member;
 use super::return_point::find_snapshot;
-use super::rolling::{find_leader, find_leader_or_first};
 use super::settings::read_seal_of_data;
 use crate::action::prelude::*;
 use baoctl_core::files::remove_file;
@@ -25,7 +24,7 @@ pub async fn is_needed(ctx: &Context, loses_writes: bool) -> bool {
             ctx.state.count_intents("add-seal") > 0 && !ctx.state.is_rolling_back()
         }
     };
-    is_first && matches!(find_leader(ctx).await, Ok(Some(_)))
+    is_first && ctx.find_leader().await.is_some()
 }
 
 /// Starts a scratch node as the rollback would start a member.
@@ -65,7 +64,7 @@ async fn try_old_seal(ctx: &Context, armed: &Armed) -> Result<()> {
         image: None,
         seal,
     };
-    let leader = find_leader_or_first(ctx).await?;
+    let leader = ctx.find_leader_or_first().await?;
     let saved = save_member(ctx, &leader, &ctx.find_source_keys().await?).await?;
     let tried = test_start(ctx, saved.to_snapshot(), &change, armed).await;
     remove_file(&ctx.file(CLUSTER_SNAPSHOT))?;

@@ -66,21 +66,6 @@ pub fn has_remote_voters(ctx: &Context) -> bool {
         || ctx.is_repair() && ctx.followers().is_empty()
 }
 
-/// Returns the member that leads, if one of this platform does.
-pub async fn find_leader(ctx: &Context) -> Result<Option<String>> {
-    for member in ctx.platform.members() {
-        if matches!(observe_role(ctx, &member).await, Ok(Role::Leader)) {
-            return Ok(Some(member));
-        }
-    }
-    Ok(None)
-}
-
-/// Returns the member that leads, or else the first one. It does not wait.
-pub async fn find_leader_or_first(ctx: &Context) -> Result<String> {
-    find_leader(ctx).await?.map_or_else(|| ctx.first(), Ok)
-}
-
 /// Returns the last line in which a member says why it cannot lead.
 async fn find_failure_to_lead(ctx: &Context) -> Option<String> {
     for member in ctx.platform.members() {
@@ -99,7 +84,7 @@ async fn find_failure_to_lead(ctx: &Context) -> Option<String> {
 pub async fn await_spokesman(ctx: &Context) -> Result<String> {
     let (began, first_failure) = (Instant::now(), OnceLock::new());
     let observe = async || {
-        if let Some(leader) = find_leader(ctx).await? {
+        if let Some(leader) = ctx.find_leader().await {
             return Ok(Readiness::Ready(leader));
         }
         let first = ctx.first()?;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::rolling::{await_spokesman, find_leader};
+use super::rolling::await_spokesman;
 use crate::action::prelude::*;
 use baoctl_bao::{Node, Rotation, RotationCall, rotation_path};
 
@@ -50,7 +50,7 @@ impl Rotator {
     pub async fn find(ctx: &Context) -> Result<Self> {
         let leader = await_spokesman(ctx).await?;
         ensure!(
-            find_leader(ctx).await?.as_ref() == Some(&leader),
+            ctx.find_leader().await.as_ref() == Some(&leader),
             "{leader} no longer leads, and only the leader rotates keys: repeat `bao operator step-down` until it \
              does, then resume"
         );

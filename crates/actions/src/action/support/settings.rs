@@ -1,7 +1,7 @@
 //! Changes the version or the seal of the release, and finds out which the cluster has.
 
 use super::release::keep_reconcilers_suspended;
-use super::rolling::{Pass, await_spokesman, find_leader};
+use super::rolling::{Pass, await_spokesman};
 use super::run_files::open_and_remove;
 use crate::action::prelude::*;
 use baoctl_platform::{ServerChange, SwitchPlan};
@@ -61,7 +61,7 @@ pub async fn apply_change(ctx: &Context, change: &ServerChange, armed: &Armed) -
 pub async fn read_seal_of_data(ctx: &Context) -> Result<String> {
     let member = await_spokesman(ctx).await?;
     let node = ctx.node(&member)?;
-    if find_leader(ctx).await?.as_ref() == Some(&member)
+    if ctx.find_leader().await.as_ref() == Some(&member)
         && let Ok(status) = node.seal_status().await
     {
         return Ok(status.kind);

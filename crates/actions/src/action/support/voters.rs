@@ -1,6 +1,6 @@
 //! The voters of the cluster.
 
-use super::cluster::{active_member, voter_processes};
+use super::cluster::voter_processes;
 use super::keys::current_keys;
 use crate::action::prelude::*;
 use baoctl_bao::Node;
@@ -15,7 +15,7 @@ pub fn count_voters(voters: u32) -> String {
 ///
 /// More may have joined since the run ended.
 pub async fn observe_voters(ctx: &Context, expected: u32) -> Result<Readiness<Evidence>> {
-    let (leader, leads) = match active_member(ctx).await? {
+    let (leader, leads) = match ctx.find_active_member().await? {
         Some(leader) => (leader, " leads"),
         None if has_leader_elsewhere(ctx).await => (ctx.first()?, " follows"),
         None => return Ok(Readiness::NotYet("no leader".to_owned())),

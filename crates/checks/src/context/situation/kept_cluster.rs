@@ -142,7 +142,7 @@ impl<'a> KeptCluster<'a> {
             .filter(|it| it.cluster_id.as_ref() == self.id)
     }
 
-    pub(super) fn find_leader(&self) -> Option<&'a MemberSurvey> {
+    pub(super) fn choose_leader(&self) -> Option<&'a MemberSurvey> {
         let is_kept = |it: &MemberSurvey| !self.gone.contains(&it.name);
         let leads = |it: &&MemberSurvey| {
             it.process == ProcessState::Active
