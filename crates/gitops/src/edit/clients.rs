@@ -18,6 +18,7 @@ use crate::text::yaml::Change;
 use crate::{Part, Result};
 use baoctl_platform::chart::change::find_config;
 use baoctl_platform::chart::usage::Use;
+use baoctl_platform::chart::usage::mentions_unseal;
 
 /// A line with the chart, the image or the command of an unsealer.
 const UNSEALER: &str = r#"(?m)^[\s-]*(?:(?:chart|image|repository): *\S*(?:unseal|(?:vault|bao)-init\b)|(?:args: *\[)?"?unseal"?(?:$|[,\]]))"#;
@@ -266,7 +267,7 @@ pub fn use_of(checkout: &Checkout, document: &Document) -> Use {
         let is_user = it.kind() != "ConfigMap" && it.text.contains("configMap") && names(it, name);
         is_user && use_of(checkout, it) == Use::Unseals
     };
-    let is_unsealer = || name.contains("unseal") || matches(UNSEALER, &document.text);
+    let is_unsealer = || mentions_unseal(name) || matches(UNSEALER, &document.text);
     let is_script =
         || document.kind() == "ConfigMap" && checkout.documents.iter().any(unseals_by_it);
     match use_of_part(checkout, document, &document.text) {

@@ -8,11 +8,12 @@ use itertools::{Itertools, chain};
 use super::background::run_in_background;
 use crate::text::shell::{Script, compile, find_match, matches, nest, pad_of, replace_matches};
 use baoctl_core::program;
+use baoctl_platform::chart::usage::UNSEALS;
 use baoctl_platform::chart::usage::code_of;
 
 /// The command that unseals, and the path of the request.
-const UNSEAL: &str = "operator unseal";
-const REQUEST: &str = "sys/unseal";
+const UNSEAL: &str = UNSEALS[0];
+const REQUEST: &str = UNSEALS[1];
 /// Flags of that command which the status needs as well.
 const CONNECTION: [&str; 4] = ["address", "ca-", "client-", "tls-"];
 /// Options of `curl` and `wget` which the status needs as well; the first ones have no value.

@@ -4,6 +4,7 @@ use super::clients::{clients, names};
 use crate::find::values::Values;
 use crate::text::shell::matches;
 use baoctl_platform::ServerChange;
+use baoctl_platform::chart::usage::Use;
 use baoctl_platform::config::SHAMIR;
 
 /// Names each `init` with the flags of the other kind of seal, and a Secret that Git does not make.
@@ -17,7 +18,7 @@ pub fn list_start_obstacles(found: &Values<'_>, wanted: &ServerChange) -> Vec<St
         ("-key-(shares|threshold)|secret_shares", "recovery")
     };
     let scripts = clients(found)
-        .filter(|it| matches("operator +init|sys/init", &it.text) && matches(refused, &it.text));
+        .filter(|it| Use::of(&it.text) == Use::Initialises && matches(refused, &it.text));
     let mut notes: Vec<String> = scripts
         .filter(|it| it.value.to_string().contains("init") && found.is_near(it))
         .map(|it| {

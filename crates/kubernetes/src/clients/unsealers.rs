@@ -7,6 +7,7 @@ use kube::api::DynamicObject;
 use serde_json::Value;
 
 use baoctl_platform::chart::fields::{list, text};
+use baoctl_platform::chart::usage::{calls_unseal, mentions_unseal};
 
 /// The annotation of a pod that only looks like an unsealer. Its value is `false`.
 pub(crate) const UNSEALS: &str = "baoctl/unseals";
@@ -23,13 +24,11 @@ pub(super) fn is_unsealer(pod: &DynamicObject, namespace: &str, has_address: boo
     if is_suspended || pod.data["status"]["phase"] != "Running" || mark == Some("false") {
         return false;
     }
-    let names_it = |name: &Value| text(name).contains("unseal");
-    let calls_it = |word: &str| {
-        word == "unseal" || word.contains("operator unseal") || word.contains("sys/unseal")
-    };
+    let names_it = |name: &Value| mentions_unseal(text(name));
+    let calls_it = |word: &str| word == "unseal" || calls_unseal(word);
     list(&pod.data["spec"]["containers"]).any(|container| {
         let words = list(&container["command"]).chain(list(&container["args"]));
-        let unseals = pod.name_any().contains("unseal")
+        let unseals = mentions_unseal(&pod.name_any())
             || names_it(&container["name"])
             || words.map(text).any(calls_it);
         has_address && unseals || (has_address || is_beside) && names_it(&container["image"])

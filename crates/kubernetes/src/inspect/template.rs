@@ -9,7 +9,7 @@ use crate::release::spec::is_rolling;
 use baoctl_core::model::Finding;
 use baoctl_platform::chart::change::WHY_ON_DELETE;
 use baoctl_platform::chart::probe::accept_every_state;
-use baoctl_platform::chart::usage::{SECOND_CLUSTER, Use, join_texts};
+use baoctl_platform::chart::usage::{SECOND_CLUSTER, Use, calls_unseal, join_texts, may_unseal};
 
 /// With less memory, a restore of much data may be killed.
 const MEMORY: u64 = 256 << 20;
@@ -42,9 +42,10 @@ pub(crate) fn check_update_strategy(
 
 /// True if a hook or a container of the pods unseals their server.
 pub(crate) fn has_unseal_script(set: &StatefulSet) -> bool {
-    let pod = serde_json::json!(set.spec.as_ref().map(|it| &it.template.spec)).to_string();
-    let has_call = pod.contains("operator unseal") || pod.contains("sys/unseal");
-    has_call || has_hook(set) && pod.contains("unseal")
+    let pod = join_texts(&serde_json::json!(
+        set.spec.as_ref().map(|it| &it.template.spec)
+    ));
+    calls_unseal(&pod) || has_hook(set) && may_unseal(&pod)
 }
 
 /// Checks that PVCs outlive their pods.

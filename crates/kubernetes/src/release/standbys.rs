@@ -18,7 +18,7 @@ use crate::inspect::has_unseal_script;
 use crate::pods::probe::server_of;
 use baoctl_core::model::Meter;
 use baoctl_platform::chart::probe::passes;
-use baoctl_platform::chart::usage::Use;
+use baoctl_platform::chart::usage::{Use, join_texts, mentions_unseal};
 use baoctl_platform::config::{DISABLE_STANDBY_READS, ServerConfig};
 use baoctl_platform::standbys::{ConsistentReads, ReadyServices, Standbys};
 use baoctl_platform::{ReleaseChange, Result, find_auto_seal};
@@ -105,7 +105,7 @@ impl KubernetesPlatform {
         let jobs = self.list_jobs_that(&[Use::Unseals, Use::Initialises]).await;
         let deployments = unless_forbidden(self.cluster.list::<Deployment>().await)?;
         let unseals = |it: &Deployment| {
-            it.name_any().contains("unseal") || Use::of(&json!(it.spec).to_string()) != Use::Reads
+            mentions_unseal(&it.name_any()) || Use::of(&join_texts(&json!(it.spec))) != Use::Reads
         };
         Ok(unless_forbidden(jobs)?.is_some_and(|it| !it.is_empty())
             || deployments.iter().flatten().any(unseals))

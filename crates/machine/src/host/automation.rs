@@ -13,6 +13,7 @@ use super::supervisor::find_supervisors;
 use super::text_files::read_short_file;
 use super::unit::{Unit, find_property};
 use baoctl_core::model::{CheckStatus, Finding};
+use baoctl_platform::chart::usage::mentions_unseal;
 use baoctl_platform::{Result, ServerChange};
 
 /// Directories and files with commands that the machine runs by itself.
@@ -205,8 +206,7 @@ fn find_files() -> Vec<String> {
 }
 
 fn has_unseal_command(path: &Path) -> bool {
-    let text = read_short_file(path);
-    text.to_ascii_lowercase().contains("unseal")
+    mentions_unseal(&read_short_file(path))
 }
 
 #[cfg(test)]

@@ -20,6 +20,7 @@ use super::process::{Companions, RunningServer, ServerProcess, ServerSetup, is_b
 use super::program::{blocking, output, run, run_async};
 use crate::local::Service;
 use baoctl_bao::null_as_default;
+use baoctl_platform::chart::usage::mentions_unseal;
 use baoctl_platform::{Error, Instance, Result, bail, refused};
 
 const ENGINES: [&str; 2] = ["podman", "docker"];
@@ -273,7 +274,7 @@ impl Container {
     pub fn may_unseal(&self) -> bool {
         let names = self.variables().map(|it| it.0);
         let mut words = names.chain(self.command().map(String::as_str));
-        words.any(|word| word.to_ascii_lowercase().contains("unseal"))
+        words.any(mentions_unseal)
     }
 
     /// Finds the files of its server.

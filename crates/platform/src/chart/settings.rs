@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::change::{CONFIG, IMAGE_TAG, config_value, find_config, is_on};
 use super::fields::list;
+use super::usage::{join_texts, may_unseal};
 use crate::config::{ServerConfig, change_seals};
 use crate::image::{split_image, tag_of_version};
 use crate::{Result, ServerChange, refused};
@@ -26,7 +27,7 @@ pub const CHANGED_VALUES: [&str; 9] = [
 
 /// True for the command of a hook that unseals the server.
 pub fn is_unseal_hook(command: &Value) -> bool {
-    command.to_string().to_lowercase().contains("unseal")
+    may_unseal(&join_texts(command))
 }
 
 /// Returns the values of the chart that make a change, by their path below `server`.
