@@ -206,7 +206,7 @@ impl Checkout {
         if is_included(file) && !self.files.contains_key(file) {
             return Some(NO_VALUES.to_owned());
         }
-        let read = || Some(self.read_as_is(file)?.replace("\r\n", "\n"));
+        let read = || Some(split_mark(&self.read_as_is(file)?).1.replace("\r\n", "\n"));
         self.files.get(file).cloned().or_else(read)
     }
 
@@ -229,7 +229,7 @@ impl Checkout {
         Ok(self.with_line_ends(self.change_lines(edits)?))
     }
 
-    /// Gives new texts the line ends that their files have.
+    /// Gives new texts the line ends and the byte order mark that their files have.
     pub fn with_line_ends(
         &self,
         mut texts: BTreeMap<PathBuf, String>,
@@ -237,7 +237,8 @@ impl Checkout {
         for (file, new) in &mut texts {
             let [as_is, old] =
                 [self.read_as_is(file), self.read(file)].map(Option::unwrap_or_default);
-            *new = keep_line_ends(&as_is, &old, new);
+            let (mark, as_is) = split_mark(&as_is);
+            *new = format!("{mark}{}", keep_line_ends(as_is, &old, new));
         }
         texts
     }
@@ -342,4 +343,9 @@ fn have_overlap(changes: &[Change]) -> bool {
     let ranges = changes.iter().map(|it| (it.range.start, it.range.end));
     let mut pairs = ranges.sorted().tuple_windows();
     pairs.any(|((_, end), (start, _))| start < end)
+}
+
+/// Returns the byte order mark of a file, which a change keeps, and its text.
+fn split_mark(text: &str) -> (&str, &str) {
+    text.split_at(text.len() - text.trim_start_matches('\u{feff}').len())
 }

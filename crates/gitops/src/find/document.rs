@@ -101,7 +101,7 @@ pub fn find_syntax_error(text: &str) -> Option<u64> {
 impl Document {
     /// Reads a template that begins at a line of a file; `None` if it gives no map.
     pub fn of_template(file: &Path, line: usize, text: &str) -> Option<Self> {
-        let all = list_variants(text.trim_start_matches('\u{feff}'));
+        let all = list_variants(text);
         let all: Vec<Option<Self>> = all.iter().map(|it| parse(file, it, 0, line)).collect();
         // All branches at once may be no YAML.
         let possible = all.iter().skip(usize::from(all[0].is_none()));

@@ -82,9 +82,9 @@ fn parse(checkout: &Checkout, file: &Path) -> Option<SourceFile> {
     Some(SourceFile { file, text, body })
 }
 
-/// Removes the byte order mark, and spaces after a line such as the marker of a heredoc.
+/// Removes spaces after a line such as the marker of a heredoc.
 fn trim_lines(text: &str) -> String {
-    let lines = text.trim_start_matches('\u{feff}').lines();
+    let lines = text.lines();
     lines.flat_map(|it| [it.trim_end(), "\n"]).collect()
 }
 

@@ -39,7 +39,7 @@ impl NewSeal {
 
     /// Reads the only stanza of a text, in HCL or JSON. An error never quotes the text.
     pub fn parse(text: &str) -> Result<Self> {
-        let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+        let text = text.replace("\r\n", "\n");
         let text = &text.replace('\r', "\n");
         let refuse = |why: &str| Err(Error::Refused(why.to_owned()));
         let body = Object::parse(text)?;
@@ -196,8 +196,7 @@ mod tests {
         r#"{"seal": {"static": {"current_key": "canary"}}, "storage": {"raft": {}}}"#;
 
     fn change(stage: SealStage) -> ServerChange {
-        let seal =
-            NewSeal::parse("\u{feff}seal \"transit\" {\r\n  token = \"env://T\"\r}\r\n").unwrap();
+        let seal = NewSeal::parse("seal \"transit\" {\r\n  token = \"env://T\"\r}\r\n").unwrap();
         ServerChange {
             seal: Some((seal, stage)),
             ..ServerChange::default()
