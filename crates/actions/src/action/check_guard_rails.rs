@@ -87,10 +87,7 @@ impl Action for CheckGuardRails {
     /// A check that cannot be made is a warning: the migration is complete.
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         let or_warn = |id: &str, found: Result<Finding>| {
-            found.unwrap_or_else(|error| {
-                let why = format!("cannot check this: {error}");
-                Finding::warn(id, why, "check it by hand")
-            })
+            found.unwrap_or_else(|error| Finding::unchecked(id, error))
         };
         let mut findings = Vec::new();
         // The summary names the voters as left out.

@@ -4,7 +4,6 @@
 //! serves both from memory until it is sealed. So no comparison of two copies shows such a loss.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use itertools::Itertools;
 
@@ -12,7 +11,6 @@ use super::Findings;
 use crate::context::sealed_source::{AUTH_TABLES, CLUSTER, MOUNT_TABLES, SEAL, SealedData};
 use crate::context::{Configuration, Context, Error, Result, read_namespaces, read_tables};
 use baoctl_bao::SealStatus;
-use baoctl_core::event::Fanout;
 use baoctl_core::model::{CheckStatus, StorageKind, counted};
 use baoctl_storage::barrier::KEYRING;
 use baoctl_storage::barrier::offline::{is_of_mount_table, split_namespace};
@@ -350,7 +348,7 @@ pub async fn require_complete_source(
     if is_serving {
         status = Some(ctx.node(&ctx.first()?)?.seal_status().await?);
     }
-    let mut findings = Findings::new(Arc::new(Fanout::default()));
+    let mut findings = Findings::default();
     let (server, inventory) = ((status.as_ref(), is_serving), Inventory::of(manifest)?);
     check(ctx, server, &inventory, &mut findings).await?;
     let mut found = findings.list.into_iter();

@@ -6,8 +6,6 @@ mod members;
 mod scheduled;
 mod snapshots;
 
-use std::sync::Arc;
-
 use indicatif::HumanBytes;
 
 use self::members::Members;
@@ -15,11 +13,11 @@ pub use self::snapshots::judge_snapshot;
 use super::reads::{self, ObservedReads};
 use super::{Findings, other_cluster, plan_repository};
 use crate::context::{
-    Context, Error, FOLLOW_LIMIT, Keys, MountAnswers, Namespaces, Remedy, Result, SPARE_BYTES,
+    Context, FOLLOW_LIMIT, Keys, MountAnswers, Namespaces, Remedy, Result, SPARE_BYTES,
     START_PLUGIN, Source, Survey, VolumeStores, blocking, is_set_back,
 };
 use baoctl_bao::{SealStatus, read_shares};
-use baoctl_core::event::{Fanout, Level};
+use baoctl_core::event::Level;
 use baoctl_core::model::{CheckStatus, Finding, StorageKind, counted, parse_version};
 use baoctl_platform::SecretName;
 
@@ -81,7 +79,7 @@ pub async fn has_moved(ctx: &Context) -> Result<bool> {
             return Ok(true);
         }
     }
-    let mut unshown = Findings::new(Arc::new(Fanout::default()));
+    let mut unshown = Findings::default();
     let Some(other) = other_cluster::find(ctx, &mut unshown).await? else {
         return Ok(true);
     };
@@ -188,12 +186,12 @@ impl HealthCheck<'_> {
             found.warn("raft-backup", "local servers have no schedule", hint);
         }
         for (member, _) in &serving {
-            let volume = ctx.platform.volume(member).await.map_err(Into::into);
+            let volume = ctx.platform.volume(member).await;
             if let Some(volume) = found.or_unknown("space-volumes", volume) {
                 found.add(judge_space(member, volume.free_bytes, data.bytes));
             }
             if let Some(repairs) = ctx.platform.repairs().filter(|_| data.bytes > 0) {
-                let files = repairs.measure_raft_files(member).await.map_err(Into::into);
+                let files = repairs.measure_raft_files(member).await;
                 let files = found.or_unknown(STORE, files);
                 found.extend(Vec::from_iter(
                     files.map(|it| judge_files(member, it, data.bytes)),
@@ -230,7 +228,7 @@ impl HealthCheck<'_> {
             found.fail(MOUNTS, format!("{route} does not answer"), START_PLUGIN);
         }
         if let Some(why) = answers.unasked.first() {
-            found.or_unknown::<()>(MOUNTS, Err(Error::refused(why)));
+            found.or_unknown::<()>(MOUNTS, Err(why));
         } else if answers.silent.is_empty() {
             found.pass(
                 MOUNTS,
@@ -249,7 +247,7 @@ impl HealthCheck<'_> {
         let id = "server-restart";
         let unsealer = match self.ctx.platform.surroundings() {
             _ if status.recovery_seal => Ok(Some("the seal".to_owned())),
-            Some(platform) => platform.find_unsealer().await.map_err(Into::into),
+            Some(platform) => platform.find_unsealer().await,
             None => Ok(None),
         };
         let secret = self.ctx.platform.secret(SecretName::Unseal).await;

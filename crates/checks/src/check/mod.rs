@@ -41,9 +41,6 @@ mod stopped_server;
 mod stores;
 mod unused_stores;
 
-use std::fmt::Display;
-use std::sync::Arc;
-
 use serde_json::json;
 
 pub use addresses::{AddressTest, test_addresses};
@@ -71,7 +68,7 @@ use crate::context::{
     Source,
 };
 use baoctl_bao::SealStatus;
-use baoctl_core::event::{Event, Observer};
+use baoctl_core::event::{Event, Findings};
 use baoctl_core::model::{CheckStatus, Finding, StorageKind};
 use baoctl_platform::{RaftSwitch, Volume};
 
@@ -88,115 +85,30 @@ pub struct Checked {
     pub joining: Option<JoiningServer>,
 }
 
-/// Collects findings and shows each at once.
-struct Findings {
-    observer: Arc<dyn Observer>,
-    list: Vec<Finding>,
-    /// The cure that a check has named.
-    remedy: Option<Remedy>,
-    risks: risks::OpenRisks,
+/// Ends checks outside the preflight. One that has failed is an [`Error::Preflight`].
+fn require_no_failure(findings: Findings) -> Result<()> {
+    let (of, remedy, mut failed) = (findings.list.len(), findings.choose_remedy(), findings.list);
+    failed.retain(|it| it.status == CheckStatus::Fail);
+    if failed.is_empty() {
+        return Ok(());
+    }
+    Err(Error::Preflight { failed, of, remedy })
 }
 
-impl Findings {
-    fn new(observer: Arc<dyn Observer>) -> Self {
-        let list = Vec::new();
-        Self {
-            observer,
-            list,
-            remedy: None,
-            risks: risks::OpenRisks::default(),
+/// Reads a member's volume. `None` with a warning if only a run can do that.
+async fn read_volume(
+    ctx: &Context,
+    member: &str,
+    id: &str,
+    findings: &mut Findings,
+) -> Result<Option<Volume>> {
+    match ctx.platform.volume(member).await {
+        Err(baoctl_platform::Error::NotInDryRun(why)) => {
+            let hint = "you can ignore this warning: each run repeats this check before the outage";
+            findings.warn(id, why, hint);
+            Ok(None)
         }
-    }
-
-    /// Returns the named cure, or that which follows from the group of a failed check.
-    fn choose_remedy(&self) -> Remedy {
-        let is_of_keys = |it: &Finding| it.status == CheckStatus::Fail && it.group == "keys";
-        let keys = self
-            .list
-            .iter()
-            .any(is_of_keys)
-            .then_some(Remedy::OtherKeys);
-        self.remedy.clone().or(keys).unwrap_or(Remedy::ByHand)
-    }
-
-    /// Ends checks outside the preflight. One that has failed is an [`Error::Preflight`].
-    fn require_no_failure(self) -> Result<()> {
-        let (of, remedy, mut failed) = (self.list.len(), self.choose_remedy(), self.list);
-        failed.retain(|it| it.status == CheckStatus::Fail);
-        if failed.is_empty() {
-            return Ok(());
-        }
-        Err(Error::Preflight { failed, of, remedy })
-    }
-
-    fn add(&mut self, finding: Finding) {
-        let finding = self.risks.weigh(finding);
-        self.observer.observe(&Event::Check(finding.clone()));
-        self.list.push(finding);
-    }
-
-    fn extend(&mut self, findings: Vec<Finding>) {
-        for finding in findings {
-            self.add(finding);
-        }
-    }
-
-    fn pass(&mut self, id: &str, message: impl Into<String>) {
-        self.add(Finding::pass(id, message));
-    }
-
-    fn warn(&mut self, id: &str, message: impl Into<String>, hint: impl Into<String>) {
-        self.add(Finding::warn(id, message, hint));
-    }
-
-    fn fail(&mut self, id: &str, message: impl Into<String>, hint: impl Into<String>) {
-        self.add(Finding::fail(id, message, hint));
-    }
-
-    /// Passes or fails with the same message.
-    fn require(&mut self, id: &str, holds: bool, message: String, hint: &str) {
-        if holds {
-            self.pass(id, message);
-        } else {
-            self.fail(id, message, hint);
-        }
-    }
-
-    /// Returns the value of a result, or fails with its error.
-    fn accept<T>(
-        &mut self,
-        id: &str,
-        result: std::result::Result<T, impl Display>,
-        hint: &str,
-    ) -> Option<T> {
-        result
-            .map_err(|it| self.fail(id, it.to_string(), hint))
-            .ok()
-    }
-
-    /// Returns the value of a result, or warns that the check was not made.
-    fn or_unknown<T>(&mut self, id: &str, result: Result<T>) -> Option<T> {
-        let hint = "repeat the command. `baoctl docs policy` and `baoctl docs rbac` have the rights that it needs";
-        let warn = |it| self.warn(id, format!("not checked: {it}"), hint);
-        result.map_err(warn).ok()
-    }
-
-    /// Reads a member's volume. `None` with a warning if only a run can do that.
-    async fn read_volume(
-        &mut self,
-        ctx: &Context,
-        member: &str,
-        id: &str,
-    ) -> Result<Option<Volume>> {
-        match ctx.platform.volume(member).await {
-            Err(baoctl_platform::Error::NotInDryRun(why)) => {
-                let hint =
-                    "you can ignore this warning: each run repeats this check before the outage";
-                self.warn(id, why, hint);
-                Ok(None)
-            }
-            volume => Ok(Some(volume?)),
-        }
+        volume => Ok(Some(volume?)),
     }
 }
 
@@ -205,7 +117,7 @@ impl Findings {
 /// Also returns the remedy of those that failed.
 pub async fn run_preflight(ctx: &Context) -> Result<(Checked, Remedy)> {
     let mut findings = Findings::new(ctx.observer.clone());
-    findings.risks = risks::OpenRisks::of(ctx);
+    findings.open_risks = risks::list_open(ctx);
     let (mut source, mut snapshot, mut joining) = (None, None, None);
     for group in ctx.checks {
         let findings = &mut findings;

@@ -19,7 +19,7 @@ pub(super) async fn find(ctx: &Context, findings: &mut Findings) -> Result<Optio
         return Ok(None);
     }
     let first = ctx.first()?;
-    let volume = findings.read_volume(ctx, &first, id).await?;
+    let volume = super::read_volume(ctx, &first, id, findings).await?;
     if !volume.is_some_and(|volume| volume.file_data) || own_lock::has_lock_of_run(ctx).await? {
         return Ok(None);
     }

@@ -70,6 +70,6 @@ pub async fn check_replacement(
         .await?;
     let bytes = file.statistics.summarize().bytes;
     super::space::check(ctx, &ctx.platform.members(), bytes, &mut findings).await?;
-    findings.require_no_failure()?;
+    super::require_no_failure(findings)?;
     Ok((contents, keeps_audit))
 }

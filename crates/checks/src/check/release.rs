@@ -71,7 +71,7 @@ pub(super) async fn check_raft_files(
     let id = "release-leftover-raft";
     let (mut found, mut read_all) = (Vec::new(), true);
     for member in members {
-        match findings.read_volume(ctx, member, id).await? {
+        match super::read_volume(ctx, member, id, findings).await? {
             None => read_all = false,
             Some(volume) if volume.raft_files => found.push(member.as_str()),
             Some(_) => {}

@@ -4,7 +4,6 @@
 //! copy of a key, or by clients that use something else.
 
 use crate::context::Context;
-use baoctl_core::model::{CheckStatus, Finding};
 
 pub(super) const KEYS_OUT: &str = "keys-out";
 pub(super) const PLUGINS: &str = "server-plugins";
@@ -17,27 +16,12 @@ pub const RISKS: [&str; 4] = [
     super::external::REGISTRATION,
 ];
 
-/// Those of these checks that the operator has not accepted.
-#[derive(Default)]
-pub(super) struct OpenRisks(Vec<&'static str>);
-
-impl OpenRisks {
-    pub(super) fn of(ctx: &Context) -> Self {
-        // A rehearsal has neither clients nor the only keys.
-        if ctx.platform.target().is_local() {
-            return Self::default();
-        }
-        let is_open = |id: &&str| ctx.inputs.accepted.iter().all(|it| it != id);
-        Self(RISKS.into_iter().filter(is_open).collect())
+/// Lists those of these checks that the operator has not accepted.
+pub(super) fn list_open(ctx: &Context) -> Vec<&'static str> {
+    // A rehearsal has neither clients nor the only keys.
+    if ctx.platform.target().is_local() {
+        return Vec::new();
     }
-
-    /// Turns the warning of such a check into a failure.
-    pub(super) fn weigh(&self, finding: Finding) -> Finding {
-        let Finding { id, hint, .. } = &finding;
-        if finding.status != CheckStatus::Warn || !self.0.contains(&id.as_str()) {
-            return finding;
-        }
-        let hint = format!("{hint}. To continue all the same, add --accept {id}");
-        Finding::fail(id, &finding.message, hint)
-    }
+    let is_open = |id: &&str| ctx.inputs.accepted.iter().all(|it| it != id);
+    RISKS.into_iter().filter(is_open).collect()
 }

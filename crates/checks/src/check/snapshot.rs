@@ -345,7 +345,7 @@ pub(super) async fn check_target(
     let (id, platform) = ("snapshot-target-empty", ctx.platform.as_ref());
     let (mut existing, mut read_all) = (Vec::new(), true);
     for member in &platform.members() {
-        let volume = findings.read_volume(ctx, member, id).await?;
+        let volume = super::read_volume(ctx, member, id, findings).await?;
         read_all &= volume.is_some();
         let volume = volume.unwrap_or_default();
         existing.extend(describe_data(platform, member, &volume, cluster_id).await?);

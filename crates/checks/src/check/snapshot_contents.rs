@@ -88,7 +88,7 @@ impl SnapshotFile {
             .list
             .iter()
             .all(|it| it.status == CheckStatus::Pass);
-        findings.require_no_failure()?;
+        super::require_no_failure(findings)?;
         Ok((checked, has_passed))
     }
 }

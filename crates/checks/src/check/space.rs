@@ -21,7 +21,7 @@ pub(super) async fn check(
     findings: &mut Findings,
 ) -> Result<()> {
     for member in members {
-        let Some(volume) = findings.read_volume(ctx, member, "space-volumes").await? else {
+        let Some(volume) = super::read_volume(ctx, member, "space-volumes", findings).await? else {
             continue;
         };
         if !volume.exists && volume.free_bytes == 0 {

@@ -1,7 +1,5 @@
 //! Chooses the source among the stores of a volume.
 
-use std::sync::Arc;
-
 use serde_json::json;
 
 use super::other_cluster::{self, LEFT_BEHIND};
@@ -11,7 +9,6 @@ use crate::context::{
     Context, Error, Fact, HandCopy, LeftBehind, OtherCluster, Result, Survey, VolumeStores,
 };
 use baoctl_bao::SealStatus;
-use baoctl_core::event::Fanout;
 use baoctl_core::model::StorageKind;
 use baoctl_platform::Stores;
 use baoctl_storage::barrier::KEYRING;
@@ -129,7 +126,7 @@ async fn compare_store(
     }
     let entries = match stores.hash_store(&ctx.first()?, ctx.meter.as_ref()).await {
         Err(baoctl_platform::Error::NotInDryRun(_)) => {
-            let mut unshown = Findings::new(Arc::new(Fanout::default()));
+            let mut unshown = Findings::default();
             let old = stopped_server::check_data(ctx, true, &mut unshown).await?;
             let id = old.and_then(|it| it.cluster_id);
             let is_moved = id.is_some() && status.is_some_and(|it| it.cluster_id == id);

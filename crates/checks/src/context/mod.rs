@@ -28,7 +28,6 @@ mod origin;
 mod outage_end;
 mod overwrite;
 pub mod own_lock;
-mod remedy;
 mod repair;
 mod request;
 mod run_context;
@@ -45,6 +44,7 @@ mod unseals;
 pub use addresses::{TestedAddresses, UsedAddresses};
 pub use auto_seal::{AutoSeal, AwaitedPromotion};
 pub use backups::{BACKUP_SNAPSHOT, KnownBackup, MEMBER_STORES, RETURN_POINT};
+pub use baoctl_core::model::Remedy;
 pub use cluster_address::{ClusterAddress, connect_cluster};
 pub use configuration::{read_namespaces, read_namespaces_with, read_tables};
 pub use contents::CheckedContents;
@@ -71,7 +71,6 @@ pub(crate) use namespaces::MountedPlugin;
 pub use namespaces::{Namespaces, UNSEAL_NAMESPACE, name_all};
 pub use origin::{CheckGroup, DataOrigin};
 pub use overwrite::{GIVE_UP_DATA, OverwritePlan, PLAN_OVERWRITE, SAVE_LAST_WRITES};
-pub use remedy::Remedy;
 pub use repair::{
     ChosenStore, Diagnosis, EXAMINE_MEMBERS, GivenUpFiles, INDEX_GAP, MemberStore, RecoveredIndex,
     StoreDetails, describe_damage, format_gone,

@@ -6,6 +6,7 @@ mod counted;
 mod invocation;
 mod meter;
 mod remark;
+mod remedy;
 mod run;
 mod shell;
 mod target;
@@ -16,6 +17,7 @@ pub use counted::counted;
 pub use invocation::{CALLER, Invocation, KeysUse, Reach, RemoteCaller, Syntax, UNTIL_ACTION};
 pub use meter::{Meter, SharedMeter, SilentMeter, Unit};
 pub use remark::{Remark, RemarkKind};
+pub use remedy::Remedy;
 pub use run::{
     ActionStatus, CheckStatus, Failure, Finding, Impact, Mode, ParityCounts, RESOLVE_HAZARD,
     StepStatus,

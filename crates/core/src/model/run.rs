@@ -70,6 +70,18 @@ impl Finding {
         Self::new(id, CheckStatus::Fail, message.into(), hint.into())
     }
 
+    /// A check that could not be made.
+    pub fn unchecked(id: &str, why: impl std::fmt::Display) -> Self {
+        let hint = "repeat the command. `baoctl docs policy` and `baoctl docs rbac` have the rights that it needs";
+        Self::warn(id, format!("not checked: {why}"), hint)
+    }
+
+    /// Gives it another identifier, with the group of that.
+    #[must_use]
+    pub fn with_id(self, id: &str) -> Self {
+        Self::new(id, self.status, self.message, self.hint)
+    }
+
     fn new(id: &str, status: CheckStatus, message: String, hint: String) -> Self {
         let (group, _) = id.split_once('-').unwrap_or((id, ""));
         Self {

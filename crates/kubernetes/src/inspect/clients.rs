@@ -1,6 +1,6 @@
 //! Checks of the workloads that reach the server.
 
-use super::{fail, failed_check, pass, warn};
+use super::{GROUP, fail, pass, warn};
 use crate::KubernetesPlatform;
 use crate::clients::unsealers::UNSEALS;
 use baoctl_core::model::Finding;
@@ -13,7 +13,10 @@ pub(crate) async fn check_clients(platform: &KubernetesPlatform) -> (Finding, Fi
             check_addresses(&found, &platform.layout.set),
             check_unsealers(&unsealers, found.forbidden.contains(&"Pod")),
         ),
-        Err(error) => (failed_check(&error), failed_check(&error)),
+        Err(error) => (
+            Finding::unchecked(GROUP, &error),
+            Finding::unchecked(GROUP, &error),
+        ),
     }
 }
 

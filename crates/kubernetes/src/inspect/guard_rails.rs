@@ -10,9 +10,10 @@ use serde_json::json;
 use super::addresses::check_addresses;
 use super::audit::check_audit_logs;
 use super::cluster::find_budgets;
-use super::{Findings, pass, warn};
+use super::{pass, warn};
 use crate::KubernetesPlatform;
 use crate::api::client::call;
+use baoctl_core::event::Findings;
 use baoctl_core::model::Finding;
 use baoctl_platform::{Error, Result};
 
@@ -31,7 +32,7 @@ pub(crate) async fn inspect(
     found.add_result("raft-policies", check_policies(platform).await);
     found.add_all("raft-audit", audit);
     found.add_all("raft-addresses", check_addresses(platform).await);
-    Ok(found.0)
+    Ok(found.list)
 }
 
 /// Checks that the policies of the cluster accept the release, for example its number of replicas.

@@ -11,8 +11,9 @@ use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::template::has_unseal_script;
-use super::{Findings, pass, warn};
+use super::{pass, warn};
 use crate::KubernetesPlatform;
+use baoctl_core::event::Findings;
 use baoctl_core::model::{Finding, counted};
 use baoctl_platform::prelude::*;
 use baoctl_platform::schedule::judge_job;
@@ -21,9 +22,10 @@ use baoctl_platform::{Result, Surroundings, SuspendedBy, name_some};
 #[async_trait]
 impl Surroundings for KubernetesPlatform {
     async fn inspect_health(&self, land: &str, schedule: &str) -> Result<Vec<Finding>> {
-        let mut found = Findings(self.inspect_guard_rails(&[]).await?);
+        let mut found = Findings::default();
+        found.extend(self.inspect_guard_rails(&[]).await?);
         // It tries a change, for which a reader has no right.
-        found.0.retain(|it| it.id != "raft-policies");
+        found.list.retain(|it| it.id != "raft-policies");
         found.add_result("raft-nodes", self.check_spread().await);
         found.add_result("raft-backup", self.check_backup(schedule).await);
         found.add_result("raft-automation", self.check_suspended(land).await);
@@ -31,7 +33,7 @@ impl Surroundings for KubernetesPlatform {
             "raft-owner",
             self.check_owner_agrees().await.map(Vec::from_iter),
         );
-        Ok(found.0)
+        Ok(found.list)
     }
 
     async fn inspect_initializers(&self) -> Vec<Finding> {
@@ -48,12 +50,12 @@ impl Surroundings for KubernetesPlatform {
                 "keep a copy of the keys outside this cluster, and let the Job stop if any member has data",
             )
         };
-        let mut found = Findings(Vec::new());
+        let mut found = Findings::default();
         found.add_result(
             "raft-initializer",
             self.list_initializers().await.map(judge),
         );
-        found.0
+        found.list
     }
 
     async fn find_unsealer(&self) -> Result<Option<String>> {

@@ -28,8 +28,9 @@ use self::template::{
 };
 use crate::KubernetesPlatform;
 use crate::secrets::mounts::containers_with_fixed_key;
+use baoctl_core::event::Findings;
 use baoctl_core::model::Finding;
-use baoctl_platform::{Error, Result, ServerChange, Servers};
+use baoctl_platform::{Result, ServerChange, Servers};
 
 /// Makes every check. One that fails is a finding too, and does not prevent the others.
 ///
@@ -43,24 +44,24 @@ pub(crate) async fn inspect_release(
         containers_with_fixed_key(&set, &platform.secrets.unseal, &platform.secrets.field);
     let (mut found, members) = (Findings::default(), platform.members().len());
     let strategy = check_update_strategy(&set, true, &platform.cluster.kubectl());
-    found.add("cluster-update-strategy", strategy);
-    found.add("cluster-pvc-retention", check_retention(&set));
-    found.add("cluster-readiness-probe", check_readiness(&set, members));
+    found.add_as("cluster-update-strategy", strategy);
+    found.add_as("cluster-pvc-retention", check_retention(&set));
+    found.add_as("cluster-readiness-probe", check_readiness(&set, members));
     let liveness = check_liveness(&set, platform.generates_values());
-    found.add("cluster-liveness-probe", liveness);
-    found.add("cluster-memory", check_memory(&set));
-    found.add("cluster-tmp-directory", check_tmp(&set));
+    found.add_as("cluster-liveness-probe", liveness);
+    found.add_as("cluster-memory", check_memory(&set));
+    found.add_as("cluster-tmp-directory", check_tmp(&set));
     let (clients, unsealer) = check_clients(platform).await;
     if takes_key {
-        found.add("cluster-unseal-hook", check_hook(&set, &unsealers));
+        found.add_as("cluster-unseal-hook", check_hook(&set, &unsealers));
         found.add_result("cluster-unseal-secret", check_unseal_secret(platform).await);
-        found.add("cluster-unsealer", unsealer);
+        found.add_as("cluster-unsealer", unsealer);
     }
-    found.add("cluster-initialiser", check_initialiser(&set, members));
-    found.add("cluster-data-volume", check_data_volume(platform, members));
-    found.add("cluster-credentials", check_credentials(&platform.cluster));
+    found.add_as("cluster-initialiser", check_initialiser(&set, members));
+    found.add_as("cluster-data-volume", check_data_volume(platform, members));
+    found.add_as("cluster-credentials", check_credentials(&platform.cluster));
     let reclaim = check_reclaim_policy(platform).await;
-    found.add("cluster-reclaim-policy", reclaim);
+    found.add_as("cluster-reclaim-policy", reclaim);
     found.add_result("cluster-permissions", check_permissions(platform).await);
     found.add_result("cluster-image", check_image(platform, &set).await);
     found.add_result("cluster-automation", check_automation(platform).await);
@@ -77,8 +78,8 @@ pub(crate) async fn inspect_release(
     found.add_result("cluster-nodes", check_nodes(platform, &set).await);
     found.add_all("cluster-followers", check_followers(platform, &set).await);
     found.add_result("cluster-admission", check_admission(platform, &set).await);
-    found.add("cluster-clients", clients);
-    Ok(found.0)
+    found.add_as("cluster-clients", clients);
+    Ok(found.list)
 }
 
 /// Checks a release on Raft whose members restart one by one, or whose keys change.
@@ -94,7 +95,7 @@ pub(crate) async fn inspect_rolling(
     found.add_result("cluster-automation", check_automation(platform).await);
     if *change != ServerChange::default() {
         let strategy = check_update_strategy(set, false, &platform.cluster.kubectl());
-        found.add("cluster-update-strategy", strategy);
+        found.add_as("cluster-update-strategy", strategy);
     }
     if writes_key {
         found.add_result("cluster-unseal-secret", check_unseal_secret(platform).await);
@@ -103,30 +104,30 @@ pub(crate) async fn inspect_rolling(
         let why = "a hook unseals the members: the unseal Secret will have the new shares, one on each line";
         let hint =
             "make sure that the hook gives each line, or replace it first: `baoctl migrate-seal`";
-        found.add("cluster-unseal-hook", warn(why, hint));
+        found.add_as("cluster-unseal-hook", warn(why, hint));
     }
-    found.0
+    found.list
 }
 
 /// Checks a release that is stopped once its data has moved to another one: the data must outlive that.
 pub(crate) async fn inspect_source(platform: &KubernetesPlatform) -> Result<Vec<Finding>> {
     let set = platform.stateful_set().await?;
     let mut found = Findings::default();
-    found.add("cluster-pvc-retention", check_retention(&set));
-    found.add("cluster-liveness-probe", check_liveness(&set, false));
+    found.add_as("cluster-pvc-retention", check_retention(&set));
+    found.add_as("cluster-liveness-probe", check_liveness(&set, false));
     let reclaim = check_reclaim_policy(platform).await;
-    found.add("cluster-reclaim-policy", reclaim);
+    found.add_as("cluster-reclaim-policy", reclaim);
     let pods = set.status.as_ref().map_or(0, |it| it.replicas);
     let shared = check_data_volume(platform, usize::try_from(pods).unwrap_or_default());
-    found.add("cluster-data-volume", shared);
+    found.add_as("cluster-data-volume", shared);
     if platform.is_external && platform.cluster.has_deployment() && pods > 1 {
         let why = format!("the Deployment has {pods} pods, and baoctl observes only one");
-        found.add("cluster-data-volume", fail(why, "scale it to one pod"));
+        found.add_as("cluster-data-volume", fail(why, "scale it to one pod"));
     }
     let refused = platform.try_stopping(0).await.err();
     let refused = refused.map(|it| fail(it.to_string(), "fix that and run the checks again"));
-    found.add("cluster-admission", refused);
-    Ok(found.0)
+    found.add_as("cluster-admission", refused);
+    Ok(found.list)
 }
 
 /// Refuses several pods on a PVC that the template names.
@@ -149,43 +150,7 @@ fn check_data_volume(platform: &KubernetesPlatform, pods: usize) -> Option<Findi
     })
 }
 
-/// Turns a check that could not be made into a warning.
-fn failed_check(error: &Error) -> Finding {
-    let hint = if error.status() == Some(403) {
-        "grant the permission (see `baoctl docs rbac`), or check it by hand"
-    } else {
-        "repeat the checks, or check it by hand"
-    };
-    warn(format!("cannot check this: {error}"), hint)
-}
-
-/// The findings of several checks, in the order in which they are shown.
-#[derive(Default)]
-struct Findings(Vec<Finding>);
-
-impl Findings {
-    /// Adds a finding, if there is one, under its identifier. That begins with its group.
-    fn add(&mut self, id: &str, finding: impl Into<Option<Finding>>) {
-        let (group, _) = id.split_once('-').unwrap_or((id, ""));
-        let (id, group) = (id.to_owned(), group.to_owned());
-        self.0
-            .extend(finding.into().map(|it| Finding { id, group, ..it }));
-    }
-
-    /// Adds the finding of a check, or a warning if the check could not be made.
-    fn add_result(&mut self, id: &str, found: Result<Finding>) {
-        self.add_all(id, found.map(|it| vec![it]));
-    }
-
-    /// Adds each finding of a check, or a warning if the check could not be made.
-    fn add_all(&mut self, id: &str, found: Result<Vec<Finding>>) {
-        for finding in found.unwrap_or_else(|it| vec![failed_check(&it)]) {
-            self.add(id, finding);
-        }
-    }
-}
-
-/// The identifier of these findings until [`Findings::add`] replaces it.
+/// The identifier of these findings until [`Findings::add_as`] replaces it.
 const GROUP: &str = "cluster";
 
 pub(crate) fn pass(message: impl Into<String>) -> Finding {

@@ -1,7 +1,6 @@
 //! Checks that a snapshot of each member opens with what the operator holds.
 
 use std::fmt::Display;
-use std::sync::Arc;
 
 use super::{HealthCheck, HealthReport, STORE_ENTRIES};
 use crate::check::keys::{OTHER_TOKEN, TOKEN};
@@ -9,7 +8,6 @@ use crate::check::reads::ObservedReads;
 use crate::check::{Findings, KEYS_SNAPSHOT, RETIRED_KEY, SealedSums, SnapshotFile};
 use crate::context::{Error, FOLLOW_LIMIT, Keys, Remedy, Result, Source, blocking};
 use baoctl_bao::{SealStatus, read_shares};
-use baoctl_core::event::Fanout;
 use baoctl_core::files::file_error;
 use baoctl_core::model::{CheckStatus, Finding, SilentMeter, counted};
 use baoctl_platform::SecretName;
@@ -23,7 +21,7 @@ impl HealthCheck<'_> {
     pub async fn find_backup_source(
         &self,
     ) -> Result<std::result::Result<(String, SealStatus, Keys), Vec<Finding>>> {
-        let mut found = Findings::new(Arc::new(Fanout::default()));
+        let mut found = Findings::default();
         let keys = self.read_keys().await?;
         // A follower that has just started may need a moment.
         let members = self.observe_members(&keys, FOLLOW_LIMIT / 5).await?;
