@@ -6,12 +6,11 @@ use std::time::Duration;
 use anyhow::Context as _;
 use clap::Args;
 
-use super::interview::{KeysNeed, ask_keys};
-use super::keys::KeysArgs;
+use super::paths::{absolute, check_readable};
 use super::reads::WantedCluster;
 use crate::attach::{self, Host, Viewer};
 use crate::session::{
-    Chain, CommandError, Exit, OpenTarget, OrExit, Result, RunOptions, check_range, load_runbook,
+    Chain, CommandError, Exit, OpenTarget, OrExit, Result, check_range, load_runbook,
 };
 use crate::ui::{self, Clock, Output};
 use baoctl_actions::operation::{RunKind, choose_route, command_of, kind_of};
@@ -74,65 +73,6 @@ impl OutputArgs {
         let result = run(&host).await;
         host.finish(result.as_ref().ok().map(|exit| exit.code()));
         result
-    }
-}
-
-/// Flags of every command that acts on a run.
-#[derive(Debug, Clone, Args)]
-pub struct RunArgs {
-    #[command(flatten)]
-    keys: KeysArgs,
-    /// Answer yes to questions, but not to those that ask you to type a name
-    #[arg(short, long)]
-    yes: bool,
-    /// Answer the questions that ask you to type a name, before an outage or a loss of data: the namespace, the unit or
-    /// container of a host, or `local`
-    #[arg(long, value_name = "NAME")]
-    confirm_outage: Option<String>,
-    #[command(flatten)]
-    pub(super) output: OutputArgs,
-}
-
-impl RunArgs {
-    /// True if the operator may be offered a choice.
-    pub(super) fn may_offer(&self) -> bool {
-        !self.yes && !self.output.json && attach::can_ask()
-    }
-
-    /// Reads the keys and adds these flags to the options of the command itself.
-    ///
-    /// A wrong name for the outage is refused before key holders type their shares.
-    pub(super) async fn options(
-        &self,
-        target: &OpenTarget,
-        own: RunOptions,
-        need: KeysNeed,
-    ) -> Result<RunOptions> {
-        let name = target.platform.target().namespace;
-        let what = if target.kubernetes.is_some() {
-            "the namespace"
-        } else {
-            "the name to confirm"
-        };
-        if let Some(given) = self.confirm_outage.as_ref().filter(|it| **it != name) {
-            let why = format!("--confirm-outage names {given:?}, but {what} is {name:?}");
-            let next = format!("the same command with --confirm-outage {name}");
-            return Exit::Usage.refuse(why, next);
-        }
-        let own = RunOptions {
-            yes: self.yes,
-            confirm_outage: self.confirm_outage.clone(),
-            ..own
-        };
-        let mut asked = None;
-        if self.may_offer() && !self.keys.are_given() {
-            asked = ask_keys(target, need).await?;
-        }
-        asked
-            .as_ref()
-            .unwrap_or(&self.keys)
-            .add_to(own, target)
-            .await
     }
 }
 
@@ -352,7 +292,7 @@ impl SnapshotArgs {
         let Some(pipe) = self
             .from_snapshot
             .as_deref()
-            .filter(|it| super::keys::is_stream(it))
+            .filter(|it| super::paths::is_stream(it))
         else {
             return self.source();
         };
@@ -372,7 +312,7 @@ pub(super) fn find_snapshot(
     cluster_id: Option<String>,
 ) -> Result<Option<SnapshotSource>> {
     let Some(file) = file else { return Ok(None) };
-    if super::keys::is_stream(file) {
+    if super::paths::is_stream(file) {
         let why = "--from-snapshot: this command keeps no copy of a pipe. Save it first: `COMMAND > saved.snap`";
         return Exit::Usage.refuse(why, "the same command with --from-snapshot saved.snap");
     }
@@ -397,22 +337,4 @@ pub(super) fn add_cluster_id(
     let earlier = || chain.summarize().cluster_id;
     snapshot.cluster_id = snapshot.cluster_id.or_else(known).or_else(earlier);
     Some(snapshot)
-}
-
-/// Returns the absolute path of a file or directory that can be opened. Pipes are not tried: they can be read once.
-pub(super) fn check_readable(option: &str, path: &Path) -> Result<PathBuf> {
-    let opened = std::fs::metadata(path).and_then(|found| {
-        if found.is_file() || found.is_dir() {
-            std::fs::File::open(path)?;
-        }
-        std::path::absolute(path)
-    });
-    let next = format!("the same command with {option} PATH");
-    opened.or_else(|why| Exit::Usage.refuse(format!("{option} {}: {why}", path.display()), next))
-}
-
-/// Returns the absolute path of a file: a later command may run in another directory.
-pub(super) fn absolute(option: &str, path: Option<&Path>) -> Result<Option<PathBuf>> {
-    let path = path.map(std::path::absolute).transpose();
-    path.context(option.to_owned()).or_exit(Exit::Usage, &[])
 }

@@ -7,7 +7,9 @@ use std::sync::{LazyLock, Mutex};
 use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use super::args::OutputArgs;
+use super::command_line;
 use super::help::shorten_help;
+use super::run::ON_RAFT;
 use super::target::RELEASE;
 use super::{
     attach, backup, check, cleanup, completions, docs, history, hosts, interview, join, land, man,
@@ -54,9 +56,6 @@ Exit codes:
   129, 130, 143  stopped by SIGHUP, SIGINT, SIGTERM; `baoctl resume` continues
 
 Documentation: `baoctl docs` lists the guides, and `man baoctl` has the commands";
-
-/// The commands that change a cluster on Raft as it is.
-pub(super) const ON_RAFT: [&str; 4] = ["repair", "migrate-seal", "rotate-keys", "upgrade"];
 
 /// The commands with a check that `--accept` names.
 const ACCEPTING: [&str; 5] = [
@@ -302,14 +301,14 @@ fn launch(command: Command, matches: &ArgMatches) -> Result<Exit> {
     if asked != Exit::Done {
         return Ok(asked);
     }
-    let words = itertools::chain(["baoctl".into()], interview::list_arguments());
+    let words = itertools::chain(["baoctl".into()], command_line::list_arguments());
     let completed = Cli::try_parse_from(words)
         .or_exit(Exit::Usage, &[])?
         .command;
     // A command on a run has further questions.
     let asks_more = interview::find_flag(named, "confirm_outage").is_some();
     if !asks_more || matches!(completed, Command::Rehearse(_) | Command::Land(_)) {
-        interview::print_command();
+        command_line::print_command();
     }
     run(completed)
 }

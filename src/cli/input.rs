@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use super::args::check_readable;
-use super::keys::is_stream;
+use super::paths::check_readable;
+use super::paths::is_stream;
 use crate::session::{CommandError, Exit, Result};
 use crate::ui::{self, Progress};
 use baoctl_checks::context::last_copy::name_run_snapshots;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::args::check_readable;
+use super::paths::check_readable;
 use super::run::StartArgs;
 use crate::session::{Exit, Result};
 use baoctl_actions::operation::RunKind;

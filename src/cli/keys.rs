@@ -8,7 +8,8 @@ use std::process::{Command, Stdio};
 use clap::Args;
 use secrecy::{ExposeSecret, SecretString};
 
-use super::args::absolute;
+use super::paths::absolute;
+use super::paths::is_stream;
 use crate::session::{CommandError, Exit, OpenTarget, Result, RunOptions};
 use crate::ui::{self, Prompt};
 use baoctl_bao::{CliToken, SealStatus};
@@ -148,12 +149,6 @@ impl KeysArgs {
         };
         keys.map(Some)
     }
-}
-
-/// True for standard input, a pipe or a device: they can be read once.
-pub(super) fn is_stream(file: &Path) -> bool {
-    let is_special = |it: std::fs::Metadata| !it.is_file() && !it.is_dir();
-    file == Path::new("-") || file.metadata().is_ok_and(is_special)
 }
 
 fn unusable(flag: &str, why: impl std::fmt::Display) -> CommandError {

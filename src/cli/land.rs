@@ -3,12 +3,13 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::args::{absolute, parse_duration, parse_voters, print_document};
+use super::args::{parse_duration, parse_voters, print_document};
 use super::run::ReopenArgs;
 use super::target::DEFAULT_VOTERS;
 use serde_json::json;
 use uuid::Uuid;
 
+use super::paths::absolute;
 use crate::session::{Exit, OrExit, Purpose, Result, RunCommand, recorded_voters};
 use crate::ui;
 use baoctl_checks::check::{read_live, wanted_update};

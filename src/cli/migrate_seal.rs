@@ -4,7 +4,8 @@ use std::path::Path;
 
 use secrecy::ExposeSecret;
 
-use super::args::{RepositoryArgs, check_readable};
+use super::args::RepositoryArgs;
+use super::paths::check_readable;
 use super::run::StartArgs;
 use crate::session::{Exit, OpenTarget, OrExit, Result};
 use baoctl_actions::operation::RunKind;

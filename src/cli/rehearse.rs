@@ -5,9 +5,11 @@ use std::sync::Arc;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 
-use super::args::{OutputArgs, RunbookArgs, SnapshotArgs, StepArgs, absolute};
+use super::args::{OutputArgs, RunbookArgs, SnapshotArgs, StepArgs};
 use super::input::check_input;
-use super::keys::{KeysArgs, is_stream};
+use super::keys::KeysArgs;
+use super::paths::absolute;
+use super::paths::is_stream;
 use super::reads::choose_reads;
 use crate::attach::Host;
 use crate::session::{

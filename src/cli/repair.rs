@@ -1,15 +1,12 @@
 //! `baoctl repair`.
 
-mod unseal;
-
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
-pub(super) use self::unseal::unseal_only;
-use super::args::absolute;
 use super::input::{keep_snapshot, open_input, refuse_input};
 use super::join::read_address;
-use super::keys::is_stream;
+use super::paths::absolute;
+use super::paths::is_stream;
 use super::restore::check_token_file;
 use super::run::StartArgs;
 use crate::session::{Exit, Result};

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::args::absolute;
+use super::paths::absolute;
 use super::run::StartArgs;
 use crate::session::{Exit, Result};
 use baoctl_actions::operation::RunKind;

@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use super::args::{StepArgs, absolute, find_snapshot};
+use super::args::{StepArgs, find_snapshot};
+use super::paths::absolute;
 use super::run::ReopenArgs;
 use crate::session::{Exit, Result, RunCommand, RunOptions};
 use baoctl_checks::context::RunInputs;

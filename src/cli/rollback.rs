@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::args::absolute;
+use super::paths::absolute;
 use super::run::ReopenArgs;
 use super::snapshot::read_seal_key;
 use super::target::PlatformKind;

@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use super::args::{RepositoryArgs, absolute, check_readable};
+use super::args::RepositoryArgs;
+use super::paths::{absolute, check_readable};
 use super::run::StartArgs;
 use crate::session::{Exit, Result};
 use baoctl_actions::operation::RunKind;

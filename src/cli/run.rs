@@ -1,13 +1,17 @@
 //! Flags of the commands that start or reopen a run, and the run itself.
 
+mod flags;
+mod unseal;
+
+use self::flags::RunArgs;
+use self::unseal::unseal_only;
 use super::args::{
-    OutputArgs, RepositoryArgs, RunArgs, RunbookArgs, StepArgs, add_cluster_id, parse_voters,
+    OutputArgs, RepositoryArgs, RunbookArgs, StepArgs, add_cluster_id, parse_voters,
 };
 use super::backup::resume_schedule;
-use super::command::ON_RAFT;
-use super::interview::{KeysNeed, ask_route, print_command};
+use super::command_line::print_command;
+use super::interview::{KeysNeed, ask_route};
 use super::reads::choose_reads;
-use super::repair::unseal_only;
 use super::target::{PlatformKind, TargetArgs};
 use crate::attach::Host;
 use crate::session::{
@@ -20,6 +24,9 @@ use baoctl_core::journal::State;
 use baoctl_core::model::Mode;
 use baoctl_engine::StepRange;
 use baoctl_platform::standbys::{CONSISTENT_READS, STANDBY_READS};
+
+/// The commands that change a cluster on Raft as it is.
+pub(super) const ON_RAFT: [&str; 4] = ["repair", "migrate-seal", "rotate-keys", "upgrade"];
 
 /// Flags of every command that starts a run.
 #[derive(Debug, clap::Args)]

@@ -189,6 +189,7 @@ fn actions_import_support_and_no_other_action() {
 #[test]
 fn shared_directories_have_no_import_circle() {
     for directory in [
+        "cli",
         "action/support",
         "gitops/text",
         "gitops/find",
@@ -202,13 +203,16 @@ fn shared_directories_have_no_import_circle() {
             let Ok(inside) = file.strip_prefix(directory) else {
                 continue;
             };
+            // Tests may parse whole commands.
+            if directory == "cli" && file.ends_with("tests.rs") {
+                continue;
+            }
+            let code = code.split("mod tests {").next().unwrap();
             // A subdirectory counts as one file.
             let name = ident(inside.to_str().unwrap());
             let depth = inside.iter().count() - usize::from(inside.ends_with("mod.rs"));
-            let mut paths = paths_below(&code, &"super::".repeat(depth.max(1)));
-            if directory == "host" {
-                paths.extend(paths_below(&code, "crate::host::"));
-            }
+            let mut paths = paths_below(code, &"super::".repeat(depth.max(1)));
+            paths.extend(paths_below(code, &format!("crate::{directory}::")));
             let modules = paths.iter().map(|path| ident(path).to_owned());
             let imports = files.entry(name.to_owned()).or_default();
             imports.extend(modules.filter(|it| it != name));

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::{Args, DRY_RUN, describe_error};
 use crate::attach::Host;
-use crate::cli::args::absolute;
+use crate::cli::paths::absolute;
 use crate::session::{
     Exit, OpenTarget, OrExit, Result, RunOptions, RunSession, TargetFlags, blocks_new_run,
     load_runbook_of,

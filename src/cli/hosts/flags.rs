@@ -5,11 +5,10 @@ use std::fmt;
 use std::path::Path;
 
 use clap::parser::ValueSource;
-use clap::{ArgAction, ArgMatches, Command, CommandFactory};
+use clap::{ArgAction, ArgMatches, Command};
 use itertools::Itertools;
 
 use crate::cli::args::parse_duration;
-use crate::cli::command::Cli;
 use baoctl_actions::runbook::Loaded;
 use baoctl_checks::context::{Form, Input, Request, RunInputs, Sent};
 use baoctl_core::journal::State;
@@ -182,9 +181,9 @@ fn has_flag(command: &Command, name: &str) -> bool {
 
 /// Lists the arguments of a run, for the status of its machine.
 pub(in crate::cli) fn list_arguments(state: &State) -> Option<RunArguments> {
-    let (header, root) = (state.header()?, Cli::command());
+    let header = state.header()?;
     let mut all = header.inputs.clone();
-    all.retain(|name, _| root.get_subcommands().any(|it| has_flag(it, name)));
+    all.retain(|name, _| find_input(name).is_some_and(Input::is_flag));
     let mut add = |name: &str, value: Option<_>| all.extend(value.map(|it| (name.to_owned(), it)));
     match RunInputs::of_run(state).request {
         Some(Request::Version(version)) => add("to", Some(version)),
@@ -213,7 +212,19 @@ pub(in crate::cli) fn list_arguments(state: &State) -> Option<RunArguments> {
 
 #[cfg(test)]
 mod tests {
+    use clap::CommandFactory;
+
     use super::*;
+    use crate::cli::Cli;
+
+    #[test]
+    fn each_input_that_is_printed_or_sent_is_a_flag() {
+        let root = Cli::command();
+        for input in RunInputs::ALL.iter().filter(|it| it.is_flag()) {
+            let mut commands = root.get_subcommands();
+            assert!(commands.any(|it| has_flag(it, input.name)), "{input:?}");
+        }
+    }
 
     fn read(line: &str) -> GivenFlags<'static> {
         let line = format!("baoctl {line} --host=a,b --keys-file=keys.json");

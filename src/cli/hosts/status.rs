@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::cli::command::ON_RAFT;
+use crate::cli::run::ON_RAFT;
 use baoctl_core::model::{ClusterAddress, StorageKind};
 
 /// The output of `baoctl status --json`.

@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use super::{add_answer, input, select};
+use super::{input, select};
+use crate::cli::command_line::add_answer;
 use crate::cli::keys::{KeysArgs, observe_status};
 use crate::session::{Exit, OpenTarget, Result, RunOptions};
 use crate::ui;

@@ -1,6 +1,7 @@
 //! Asks for a release of the chosen context. No other context is called.
 
-use super::{add_answer, input, select};
+use super::{input, select};
+use crate::cli::command_line::add_answer;
 use crate::cli::target::{DEFAULT_RELEASE, TargetArgs, cluster_error};
 use crate::session::{Exit, Result};
 use baoctl_core::model::quote;

@@ -1,7 +1,8 @@
 //! Asks for the route of a migration, among those that fit the server.
 
-use super::{add_answer, select};
+use super::select;
 use crate::cli::args::RunbookArgs;
+use crate::cli::command_line::add_answer;
 use crate::session::{OpenTarget, Result, RunOptions, check_range, load_runbook};
 use crate::ui;
 use baoctl_actions::operation::{faster_runbook, list_routes};

@@ -6,7 +6,8 @@ use clap::{ArgMatches, FromArgMatches};
 
 use super::earlier_runs::{EarlierRun, list_earlier_runs};
 use super::release::{ask_release, name_release};
-use super::{add_answer, list_arguments, replace_arguments, select};
+use super::select;
+use crate::cli::command_line::{add_answer, list_arguments, replace_arguments};
 use crate::cli::target::{DEFAULT_LOCAL, PlatformKind, TargetArgs};
 use crate::session::Result;
 use baoctl_kubernetes::list_contexts;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::TargetArgs;
-use crate::cli::interview::{format_arguments, format_program};
+use crate::cli::command_line::{format_arguments, format_program};
 use crate::session::{
     Chain, ChainRun, CommandError, Exit, OpenTarget, Result, TargetFlags, join_flags,
 };

@@ -100,7 +100,7 @@ inputs! {
     /// The schedule of backups to set up.
     schedule: Option<Schedule> = note("schedule");
     /// The changes for consistent reads.
-    reads: Option<ConsistentReads> = note(CONSISTENT_READS);
+    reads: Option<ConsistentReads> = switch(CONSISTENT_READS, &[], ToAll);
     /// What the other runs of the target say of it.
     history: RunHistory = note("earlier-runs");
     /// The run whose result this one starts from.

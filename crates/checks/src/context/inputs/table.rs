@@ -20,6 +20,8 @@ pub enum Form {
     List,
     /// Its text is the flag.
     Verbatim,
+    /// No flag has its name.
+    Note,
 }
 
 /// The printed commands that repeat a flag.
@@ -45,6 +47,11 @@ pub enum Sent {
 }
 
 impl Input {
+    /// True if a command has a flag of its name.
+    pub const fn is_flag(&self) -> bool {
+        !matches!(self.form, Form::Verbatim | Form::Note)
+    }
+
     pub(super) fn is_printed_in(&self, command: Printed) -> bool {
         self.printed.contains(&command) || self.printed.contains(&Printed::Always)
     }
@@ -54,6 +61,7 @@ impl Input {
             Form::Switch => format!(" --{}", self.name),
             Form::Value | Form::List => format!(" --{} {}", self.name, quote(text)),
             Form::Verbatim => format!(" {text}"),
+            Form::Note => String::new(),
         }
     }
 }
@@ -92,9 +100,12 @@ pub(super) const fn verbatim(name: &'static str) -> Input {
     }
 }
 
-/// An input that no flag of its name repeats.
+/// An input that is no flag.
 pub(super) const fn note(name: &'static str) -> Input {
-    value(name, &[], Sent::ToAll)
+    Input {
+        form: Form::Note,
+        ..value(name, &[], Sent::ToAll)
+    }
 }
 
 /// A value that a journal records under `N` names. Without any of them it is the default.

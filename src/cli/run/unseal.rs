@@ -16,7 +16,7 @@ use baoctl_core::model::Impact;
 /// Ends a repair that only has to unseal. `None` if it takes a run.
 ///
 /// With `is_one_of_several`, other machines may still be sealed, and no run follows here.
-pub(in crate::cli) async fn unseal_only(
+pub(super) async fn unseal_only(
     target: &OpenTarget,
     chain: &Chain,
     options: &RunOptions,
