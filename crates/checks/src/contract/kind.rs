@@ -2,7 +2,7 @@
 
 use baoctl_core::model::Impact;
 
-/// A kind of action. `action/kinds.rs` has those that a runbook can name.
+/// A kind of action. `action/mod.rs` has those that a runbook can name.
 #[derive(Debug, Clone, Copy)]
 pub struct ActionKind {
     /// Its name in runbooks and journals.
