@@ -103,11 +103,12 @@ endif
 .cache/cryptography/%/cryptography:
 	python3 -m pip install --quiet --only-binary :all: --target .cache/cryptography/$* cryptography==$*
 
-## Format, clippy, unit tests, and the crash tests at each eighth point: for each change.
-check: $(BAO) kustomize helm sops encryption
+## Format, clippy, and the quick tests that the changes since BASE can affect; all of them if nothing has changed.
+BASE ?= HEAD
+check: $(BAO) nextest kustomize helm sops encryption
 	cargo fmt --all --check
 	cargo clippy --locked --all-targets -- -D warnings
-	$(TEST_PATH) $(call CRASH_POINTS,8) cargo test --locked --lib --bins $(QUICK_TESTS:%=--test %) --test engine $(ARGS)
+	filter=$$(.ci/affected $(BASE)) && $(call CRASH_POINTS,8) $(RUN_TESTS) --lib --bins $(QUICK_TESTS:%=--test %) --test engine -E "$$filter" $(ARGS)
 
 # What `make test` runs. The tests of Git repositories need kustomize, helm and sops.
 PLAIN_SUITES := attach journal released runbook sources storage_mutations toy ui
