@@ -112,7 +112,13 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     }
     session.options.inputs = args.runbook.add_to(session.options.inputs);
     let wanted = args.runbook.describe_cluster(&runbook);
-    Box::pin(choose_reads(&session.target, &chain, wanted)).await?;
+    Box::pin(choose_reads(
+        &session.target,
+        &chain,
+        wanted,
+        &mut session.options.inputs,
+    ))
+    .await?;
     let all = StepRange::default();
     let chosen = args.runbook.choose_route(runbook, &session.target, &all);
     session.runbook = chosen.await?;

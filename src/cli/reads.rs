@@ -1,6 +1,7 @@
 //! Decides the reads of a new run: standbys forward them, unless the operator gives that up.
 
 use crate::session::{Chain, Exit, OpenTarget, OrExit, Result};
+use baoctl_checks::context::RunInputs;
 use baoctl_core::model::StorageKind;
 use baoctl_platform::standbys::{ConsistentReads, forwards_reads};
 
@@ -14,15 +15,17 @@ pub(super) struct WantedCluster {
     pub(super) allows_standby_reads: bool,
 }
 
-/// Decides the changes of a new run, and gives them to its platform.
+/// Decides the changes of a new run, gives them to its platform, and adds them to its inputs.
 pub(super) async fn choose_reads(
     target: &OpenTarget,
     chain: &Chain,
     wanted: WantedCluster,
-) -> Result<Option<ConsistentReads>> {
-    let reads = plan_reads(target, chain, wanted).await?;
-    give_reads(target, reads.clone());
-    Ok(reads)
+    inputs: &mut RunInputs,
+) -> Result<()> {
+    inputs.allows_standby_reads = wanted.allows_standby_reads;
+    inputs.reads = plan_reads(target, chain, wanted).await?;
+    give_reads(target, inputs.reads.clone());
+    Ok(())
 }
 
 /// Gives the platform the changes that earlier runs have made, and no new ones.

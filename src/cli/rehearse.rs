@@ -179,9 +179,16 @@ async fn rehearse(
     if args.keep {
         std::fs::write(platform.run_dir().join(KEEP), "")?;
     }
-    let mut target = OpenTarget::local(Arc::new(platform), None);
+    let target = OpenTarget::local(Arc::new(platform), None);
     let wanted = args.runbook.describe_cluster(&runbook);
-    Box::pin(choose_reads(&mut target, &Chain::default(), wanted)).await?;
+    let mut inputs = RunInputs::default();
+    Box::pin(choose_reads(
+        &target,
+        &Chain::default(),
+        wanted,
+        &mut inputs,
+    ))
+    .await?;
     let mut range = args.steps.range();
     if args.seal.is_some()
         && range.until.is_none()
@@ -205,7 +212,7 @@ async fn rehearse(
             keys_flag: args.keys.flag_to_repeat().map(str::to_owned),
             // The servers are the rehearsal's own.
             lose_data: operation::of(&runbook.runbook).profile().old_data == OldData::Abandoned,
-            ..RunInputs::default()
+            ..inputs
         },
         ..RunOptions::default()
     };

@@ -165,7 +165,7 @@ impl StartArgs {
         }
         if !ON_RAFT.contains(&command.name) && kind != RunKind::Overwrite {
             let wanted = self.runbook.describe_cluster(&runbook);
-            options.inputs.reads = Box::pin(choose_reads(&target, &chain, wanted)).await?;
+            Box::pin(choose_reads(&target, &chain, wanted, &mut options.inputs)).await?;
         }
         print_command();
         let is_plain = !has_own_flags && named.is_none() && options.range == StepRange::default();

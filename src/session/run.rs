@@ -209,10 +209,10 @@ impl RunSession {
         let (options, platform) = (&self.options, self.target.platform.clone());
         let observer = Arc::new(WholeCommands(observer, self.target.flags.clone()));
         let ctx = Context {
-            inputs: RunInputs {
+            inputs: Box::new(RunInputs {
                 keys_file: self.target.find_keys_file(options),
                 ..options.inputs.clone()
-            },
+            }),
             keys_given: options.keys.clone(),
             cli_token: options.cli_token.clone(),
             directory: self.runbook.directory(),

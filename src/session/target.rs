@@ -133,10 +133,10 @@ impl OpenTarget {
     pub(crate) fn observe(&self, options: &RunOptions) -> Context {
         let (platform, silent) = (self.platform.clone(), Arc::new(Fanout::default()));
         let ctx = Context {
-            inputs: RunInputs {
+            inputs: Box::new(RunInputs {
                 keys_file: self.find_keys_file(options),
                 ..RunInputs::default()
-            },
+            }),
             keys_given: options.keys.clone(),
             cli_token: options.cli_token.clone(),
             source: self.source.clone(),

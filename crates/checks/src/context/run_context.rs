@@ -111,7 +111,7 @@ pub struct Context {
     /// Waits for the journal copy; `None` for a run without one.
     pub wait_for_copy: Option<CopyWaiter>,
     /// The inputs of the run.
-    pub inputs: RunInputs,
+    pub inputs: Box<RunInputs>,
     /// Set in a rollback that keeps the writes of clients.
     pub kept_writes: Option<KeptWrites>,
     /// The signals so far. An action that only watches may end at the first one.
@@ -170,7 +170,7 @@ impl Context {
             observer,
             marker: Arc::new(|_| Ok(())),
             wait_for_copy: None,
-            inputs: RunInputs::default(),
+            inputs: Box::default(),
             kept_writes: None,
             interrupt: Interrupt::default(),
         }
