@@ -18,7 +18,7 @@ use baoctl_core::event::RolledBack;
 use baoctl_core::journal::{RETURN_TO_SOURCE, State};
 use baoctl_core::model::Remark;
 use baoctl_core::model::{ActionStatus, Mode, quote};
-use baoctl_machine::host::find_changed_file;
+use baoctl_platform::PreviousRelease;
 
 /// Describes the end of a cleanup.
 pub fn describe_cleanup(state: &State) -> String {
@@ -183,7 +183,7 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<Remark> {
     let manual = manual
         .filter(|it| **it != ManualStep::UpdateGit || committed.is_none())
         .filter_map(|step| step.instruction(platform))
-        .map(|instruction| Remark::task(instruction));
+        .map(Remark::task);
     // Writes that the new cluster lacks come first.
     let missed = find_missed_writes(state).into_iter();
     let mut leftovers: Vec<Remark> = missed.chain(manual).collect();
@@ -191,7 +191,7 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<Remark> {
     let branch = committed.filter(|_| fact::<InRepository>(state).is_none() && !has_landed);
     leftovers.extend(branch.map(|it| Remark::task(format!("the change in Git: {it}"))));
     let previous = fact(state).filter(|_| platform == "host");
-    leftovers.extend(previous.as_ref().and_then(find_changed_file).map(|file| {
+    leftovers.extend(previous.as_ref().and_then(PreviousRelease::changed_file).map(|file| {
         Remark::task(format!("put the changed {file} into its source (Git, Ansible, a template): with the old file the server does not find its data. Print it with `sudo cat {}`", quote(file)))
     }));
     let downgrade = fact::<Source>(state).and_then(|it| it.downgrade);

@@ -120,6 +120,12 @@ fn each_layer_imports_only_layers_below_it() {
     for (file, code) in sources() {
         let from = layer(&file);
         let Some(layers) = LAYERS.iter().find(|it| it.contains(&from.as_str())) else {
+            let is_crate = Path::new(env!("CARGO_MANIFEST_DIR"))
+                .join("crates")
+                .join(&from)
+                .is_dir();
+            let is_root = ["lib", "main", "host", "local"].contains(&from.as_str());
+            assert!(is_crate || is_root, "{from} is in no list of layers");
             continue;
         };
         let allowed: Vec<_> = layers.iter().skip_while(|it| **it != from).collect();
@@ -143,6 +149,20 @@ fn the_ui_imports_only_plain_data() {
         let plain = ["ui", "core::event", "core::files", "core::model"];
         let other = paths.find(|path| !plain.iter().any(|it| path.starts_with(it)));
         assert_eq!(other, None, "{}", file.display());
+    }
+}
+
+/// Reports, plans and rollbacks work on any platform.
+#[test]
+fn only_the_command_line_and_sessions_name_a_platform() {
+    let others = &LAYERS[0][2..];
+    for (file, code) in sources()
+        .iter()
+        .filter(|it| others.contains(&&*layer(it.0)))
+    {
+        for platform in ["baoctl_machine", "baoctl_kubernetes"] {
+            assert!(!code.contains(platform), "{}: {platform}", file.display());
+        }
     }
 }
 

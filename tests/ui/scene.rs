@@ -11,6 +11,7 @@ use baoctl_core::event::{
     Answer, Banner, Confirmation, Event, Level, Observer, OutageEstimate, Plan, PlannedStep,
     Question, StepSummary, Summary, TimedEvent,
 };
+use baoctl_core::model::Remark;
 use baoctl_core::model::{
     ActionStatus, CheckStatus, Failure, Finding, Impact, Mode, ParityCounts, StepStatus, Target,
     Unit,
@@ -161,7 +162,13 @@ fn begin(step: &str, action: &str, title: &str) -> Event {
     }
 }
 
-fn end(step: &str, action: &str, status: ActionStatus, seconds: f64, summary: &str) -> Event {
+fn end(
+    step: &str,
+    action: &str,
+    status: ActionStatus,
+    seconds: f64,
+    summary: impl Into<Remark>,
+) -> Event {
     Event::ActionFinished {
         step: step.to_owned(),
         action: action.to_owned(),
@@ -432,7 +439,7 @@ async fn fail(output: &Output) {
         "undo",
         ActionStatus::Done,
         0.1,
-        "to do: move the clients",
+        Remark::task("move the clients"),
     ));
     say(begin("join", "followers", "Wait for openbao-1 to join"));
     say(waiting(

@@ -40,7 +40,7 @@ impl Engine<'_> {
         let state = self.state();
         if remaining.is_empty() {
             if !state.is_cleaning_up() {
-                self.record(Record::resumed(self.version, None, None, true))?;
+                self.record_resumed(true)?;
             }
             // Also after a kill between the last removal and its last record.
             if self.state().ended_at().is_none() {
@@ -60,7 +60,7 @@ impl Engine<'_> {
             confirmation: Confirmation::TypeName(self.confirmation_name.clone()),
         };
         let by = self.ask_operator(&question, Some(CLEANUP)).await?;
-        self.record(Record::resumed(self.version, None, None, true))?;
+        self.record_resumed(true)?;
         self.record_approval(question, by)?;
         for action in remaining {
             self.stop_if_interrupted()?;

@@ -33,7 +33,7 @@ impl Engine<'_> {
                     continue;
                 }
             }
-            self.record(Record::resumed(self.version, None, None, false))?;
+            self.record_resumed(false)?;
             self.show_start(action, action.inner.title(&ctx));
             let state = self.state();
             let mut end = Record::Finished;

@@ -246,6 +246,11 @@ impl Engine<'_> {
         self.append_record(record, &BTreeMap::new())
     }
 
+    /// Records that this process continues the run, or begins its cleanup.
+    pub(super) fn record_resumed(&self, is_cleanup: bool) -> Result<()> {
+        self.record(Record::resumed(self.version, None, None, is_cleanup))
+    }
+
     /// Appends a record to the journal, and lets its copy follow.
     pub(super) fn append_record(
         &self,

@@ -40,7 +40,7 @@ impl Engine<'_> {
         let used = self.find_used_addresses().await;
         // Such a rollback runs in the process of the run itself.
         if options.overrun.is_none() {
-            self.record(Record::resumed(self.version, None, None, false))?;
+            self.record_resumed(false)?;
         }
         self.record_approval(question, by)?;
         let has_served = loss.is_some();
@@ -61,7 +61,7 @@ impl Engine<'_> {
     /// Records the start of a rollback that has nothing to undo.
     pub fn record_empty_rollback(&self, options: &RollbackOptions) -> Result<()> {
         if self.state().ended_at().is_some() {
-            self.record(Record::resumed(self.version, None, None, false))?;
+            self.record_resumed(false)?;
         }
         self.record(Record::RollingBack {
             lost_writes: None,
@@ -79,7 +79,7 @@ impl Engine<'_> {
         let ctx = &self.observing_context();
         let has_ended = self.state().ended_at().is_some();
         if has_ended {
-            self.record(Record::resumed(self.version, None, None, false))?;
+            self.record_resumed(false)?;
         }
         let armed = self
             .journal()

@@ -196,9 +196,16 @@ impl SwitchPlan {
 pub struct PreviousRelease {
     /// Its revision.
     pub revision: String,
-    /// Its contents, where no other tool keeps them. Only the platform reads this.
+    /// Its contents, where no other tool keeps them. Its form is the platform's own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content: Option<Value>,
+}
+
+impl PreviousRelease {
+    /// Returns the operator's file that the run has changed on a host.
+    pub fn changed_file(&self) -> Option<&str> {
+        self.content.as_ref()?["file"].as_str()
+    }
 }
 
 /// The direction in which the release changes.

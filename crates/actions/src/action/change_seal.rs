@@ -199,8 +199,6 @@ impl Action for ChangeSeal {
         let pass = Pass::open(ctx, "back", &change).await?;
         pass.run(RollTo::All, &armed).await?;
         let to_do = super::mounts::name_sealed_namespaces(ctx).await;
-        Ok(to_do
-            .unwrap_or_else(|| format!("each member runs with the `{old}` seal").into())
-            .into())
+        Ok(to_do.unwrap_or_else(|| format!("each member runs with the `{old}` seal").into()))
     }
 }

@@ -42,7 +42,7 @@ impl Action for CompareMembers {
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let (first, token) = (ctx.first()?, ctx.find_source_keys().await?.token);
-        let (node, cluster) = (ctx.node(&first)?, connect_cluster(ctx.cluster()?)?);
+        let (node, cluster) = (ctx.node(&first)?, ctx.connect_joined_cluster()?);
         advance_index(&cluster, &token, &armed).await?;
         let before = StoreDigests::read(ctx, &cluster, &token).await?;
         let mut own = StoreDigests::read_follower(ctx, &cluster, node.as_ref(), &token).await?;

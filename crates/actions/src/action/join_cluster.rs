@@ -19,7 +19,7 @@ pub struct JoinCluster;
 async fn find_member(ctx: &Context) -> Result<Option<RaftServer>> {
     let own = ctx.fact::<JoiningServer>()?.node_id;
     let token = ctx.find_source_keys().await?.token;
-    let cluster = connect_cluster(ctx.cluster()?)?;
+    let cluster = ctx.connect_joined_cluster()?;
     let members = cluster.raft_configuration(&token).await?.servers;
     Ok(members.into_iter().find(|member| member.node_id == own))
 }
@@ -37,7 +37,8 @@ async fn observe_member(ctx: &Context) -> Result<Readiness<Evidence>> {
         return not_yet("it is sealed, or in no cluster");
     }
     let token = ctx.find_source_keys().await?.token;
-    let health = connect_cluster(ctx.cluster()?)?
+    let health = ctx
+        .connect_joined_cluster()?
         .autopilot_state(&token)
         .await?;
     match find_member(ctx).await? {
@@ -57,7 +58,7 @@ async fn observe_member(ctx: &Context) -> Result<Readiness<Evidence>> {
 async fn remove_member(ctx: &Context, armed: &Armed) -> Result<()> {
     let id = ctx.fact::<JoiningServer>()?.node_id;
     let token = ctx.find_source_keys().await?.token;
-    let cluster = connect_cluster(ctx.cluster()?)?;
+    let cluster = ctx.connect_joined_cluster()?;
     if find_member(ctx).await?.is_none() {
         // A process that has just died may have removed it.
         return remove_follower(ctx, &cluster, &id, armed).await;
@@ -109,7 +110,7 @@ fn raft_switch(ctx: &Context) -> RaftSwitch {
 /// setup failed`.
 async fn ensure_own_reads(ctx: &Context, keys: &Keys, armed: &Armed) -> Result<()> {
     let first = ctx.first()?;
-    let (node, cluster) = (ctx.node(&first)?, connect_cluster(ctx.cluster()?)?);
+    let (node, cluster) = (ctx.node(&first)?, ctx.connect_joined_cluster()?);
     let index = advance_index(&cluster, &keys.token, armed).await?;
     await_applied_index(ctx, node.as_ref(), index).await?;
     if !ctx.has_standby_reads(&first).await? {
@@ -193,7 +194,7 @@ impl Action for JoinCluster {
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         let (first, before): (_, PreviousRelease) = (ctx.first()?, ctx.fact()?);
-        let status = connect_cluster(ctx.cluster()?)?.seal_status().await?;
+        let status = ctx.connect_joined_cluster()?.seal_status().await?;
         // If the cluster itself was rolled back, it has no members any more.
         if status.storage_type == StorageKind::Raft.name() {
             remove_member(ctx, &armed).await?;

@@ -133,9 +133,7 @@ impl Action for SetVersion {
         };
         ctx.end_outage(Mark::OutageEnded).await?;
         let to_do = super::mounts::name_sealed_namespaces(ctx).await;
-        Ok(to_do
-            .unwrap_or_else(|| format!("each member runs OpenBao {old}").into())
-            .into())
+        Ok(to_do.unwrap_or_else(|| format!("each member runs OpenBao {old}").into()))
     }
 }
 

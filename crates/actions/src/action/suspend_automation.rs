@@ -100,7 +100,7 @@ impl Action for SuspendAutomation {
             |(names, command)| format!("automation stays suspended ({names}): {why}: {command}");
         let reminders: Vec<String> = own.into_iter().chain(others).map(remind).collect();
         Ok(match reminders.join("\n") {
-            reminders if reminders.is_empty() => resumed.into(),
+            reminders if reminders.is_empty() => resumed,
             reminders => Remark::task(reminders),
         })
     }

@@ -61,8 +61,8 @@ impl Operation for Overwrite {
             "only the keys of the snapshot work now. If they were retired, replace them with `baoctl rotate-keys`",
         );
         [
-            Vec::from_iter(has_other_keys.then(|| rotate.to_owned())),
-            vec![repeat.to_owned()],
+            Vec::from_iter(has_other_keys.then(|| rotate.clone())),
+            vec![repeat.clone()],
             Restore.list_leftovers(state),
             list_given_up(state),
         ]

@@ -49,7 +49,7 @@ impl Operation for Repair {
 
     fn list_leftovers(&self, state: &State) -> Vec<Remark> {
         let found: Diagnosis = fact(state).unwrap_or_default();
-        let mut lines = Vec::from_iter(found.task.map(|it| Remark::task(it)));
+        let mut lines = Vec::from_iter(found.task.map(Remark::task));
         lines.extend(RunInputs::of_run(state).history.waiting.map(|it| {
             let untested = it.new_seal.map_or(
                 "",

@@ -53,7 +53,7 @@ pub(super) fn list_leftovers(state: &State) -> Vec<Remark> {
         } else {
             "the shares are recovery keys now. If the unseal Secret has one, `baoctl rotate-keys` replaces it and empties the field".into()
         };
-        leftovers.push(todo.to_owned());
+        leftovers.push(todo.clone());
     }
     leftovers
 }

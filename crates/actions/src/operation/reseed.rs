@@ -37,11 +37,7 @@ fn list_leftovers(state: &State) -> Vec<Remark> {
     );
     let keys = "the old keys, which alone open the old data, and a copy of the new ones, in \
                 Secrets of the run until `baoctl cleanup` removes them";
-    vec![
-        to_do.into(),
-        keys.into(),
-        source::describe_old_data(state).into(),
-    ]
+    vec![to_do, keys.into(), source::describe_old_data(state).into()]
 }
 
 /// True for the id of the cluster that a run makes: that of the old data, or any with new keys.

@@ -1,4 +1,4 @@
-//! Checks the order of actions, by the rules in `action/kinds.rs`.
+//! Checks the order of actions, by the rules in `action/mod.rs`.
 //!
 //! An action provides what its name says, so a rule names the actions that provide what it needs.
 
@@ -189,7 +189,7 @@ mod tests {
     /// `UPDATE=1` writes the rules to the page.
     #[test]
     fn documented_rules_match_the_code() {
-        const BEGIN: &str = "<!-- rules, from crates/actions/src/action/kinds.rs -->\n";
+        const BEGIN: &str = "<!-- rules, from crates/actions/src/action/mod.rs -->\n";
         const END: &str = "\n<!-- end of rules -->";
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/runbook-format.md");
         let text = std::fs::read_to_string(path).unwrap();

@@ -23,3 +23,10 @@ pub fn connect_cluster(cluster: &ClusterAddress) -> Result<HttpNode> {
     };
     Ok(HttpNode::over(&cluster.api, &cluster.api, &transport)?)
 }
+
+impl super::Context {
+    /// Connects to the cluster that this run's server joins.
+    pub fn connect_joined_cluster(&self) -> Result<HttpNode> {
+        connect_cluster(self.cluster()?)
+    }
+}

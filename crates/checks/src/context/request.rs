@@ -4,14 +4,11 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use super::{
-    Context, Error, Keys, ROOT_TOKEN, Result, RunInputs, Snapshot, Source, fact, read_keys_file,
-    read_shares,
-};
+use super::{Context, Error, Result, RunInputs, Snapshot, Source, fact};
 use baoctl_core::journal::State;
 use baoctl_core::model::Remark;
 use baoctl_core::model::quote;
-use baoctl_platform::{NewSeal, SealStage, SecretName, ServerChange};
+use baoctl_platform::{NewSeal, SealStage, ServerChange};
 
 /// The arguments of the command that started such a run. The journal records them: none is secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -180,73 +177,5 @@ impl Context {
             .request
             .as_ref()
             .ok_or_else(|| Error::refused(why))
-    }
-}
-
-impl Context {
-    /// Lists the keys of this process, then those of the file that the run began with.
-    fn list_keys_of_run(&self) -> Result<Vec<Keys>> {
-        let first = RunInputs::of_run(&self.state)
-            .keys_file
-            .filter(|it| it.is_file());
-        let first = first.as_deref().map(read_keys_file).filter(Result::is_ok);
-        self.list_given_keys().into_iter().chain(first).collect()
-    }
-
-    /// Returns the shares that outlast the unseal Secret: those in the operator's keys files.
-    ///
-    /// A command, a pipe or a person may have taken theirs from the Secret a moment ago. So may a file:
-    /// that of local servers is the Secret, and the kubelet mounts one below `..data`.
-    pub fn find_kept_shares(&self) -> Keys {
-        let secrets = self.platform.run_dir().with_file_name("secrets");
-        let secrets = secrets.canonicalize().unwrap_or(secrets);
-        let is_own = |file: &PathBuf| {
-            let is_mounted = file
-                .iter()
-                .any(|it| it.as_encoded_bytes().starts_with(b".."));
-            !file.starts_with(&secrets) && !is_mounted
-        };
-        let first = RunInputs::of_run(&self.state).keys_file;
-        let files = [self.inputs.keys_file.clone(), first].into_iter();
-        let files = files.filter_map(|it| it?.canonicalize().ok().filter(is_own));
-        let keys = files.filter_map(|it| read_keys_file(&it).ok());
-        Keys::of_shares(keys.flat_map(|it| it.shares).collect())
-    }
-
-    /// Reads the shares that the unseal Secret has for its hook; none without that Secret.
-    pub async fn read_hook_shares(&self) -> Result<Keys> {
-        let secret = self.platform.secret(SecretName::Unseal).await?;
-        Ok(Keys::of_shares(read_shares(&secret.unwrap_or_default())))
-    }
-
-    /// Lists each set of shares that the run can find. During a rotation, any may be the valid one.
-    pub async fn list_all_shares(&self) -> Result<Vec<Keys>> {
-        let of_hook = self.read_hook_shares().await?;
-        let mut all = self.list_keys_of_run()?;
-        all.push(of_hook);
-        all.retain(|it| !it.shares.is_empty());
-        all.dedup_by_key(|it| it.fingerprint(self.run));
-        Ok(all)
-    }
-
-    /// Finds the shares, be they unseal or recovery keys, and a token from wherever there is one.
-    pub async fn find_any_keys(&self) -> Result<Keys> {
-        let given = self.list_keys_of_run()?;
-        let with_shares = given.iter().find(|it| !it.shares.is_empty());
-        let shares = with_shares.map(|it| it.shares.clone());
-        let token = given.into_iter().find(Keys::has_token).map(|it| it.token);
-        // With the operator's keys, a rollback does not depend on the Secret.
-        let mut secret = match (&shares, &token) {
-            (Some(_), Some(_)) => None,
-            _ => self.platform.secret(SecretName::Unseal).await?,
-        }
-        .unwrap_or_default();
-        let shares = shares.unwrap_or_else(|| read_shares(&secret));
-        let token = token.or(secret.remove(ROOT_TOKEN)).unwrap_or_default();
-        let mut keys = Keys { shares, token };
-        if let Some(token) = &self.cli_token {
-            token.complete(&mut keys);
-        }
-        Ok(keys)
     }
 }

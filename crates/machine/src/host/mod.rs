@@ -27,4 +27,3 @@ mod unit;
 mod writable;
 
 pub use platform::{HostPlatform, WORK};
-pub use release::find_changed_file;

@@ -29,11 +29,6 @@ pub(super) const ON_RAFT: &str = "on-raft";
 /// Variables that would overrule the configuration on Raft.
 const VARIABLES: [&str; 3] = ["RAFT_PATH", "RAFT_NODE_ID", "CLUSTER_ADDR"];
 
-/// Returns the configuration file that a run on a host changes.
-pub fn find_changed_file(previous: &PreviousRelease) -> Option<&str> {
-    previous.content.as_ref()?["file"].as_str()
-}
-
 #[async_trait]
 impl ReleaseControl for HostPlatform {
     async fn release(&self) -> Result<Release> {
