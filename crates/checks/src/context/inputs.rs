@@ -172,8 +172,8 @@ mod tests {
             ..RunInputs::default()
         };
         for (command, own) in [
-            (Start, " --accept a,b --lose-data"),
-            (Trial, " --accept a,b"),
+            (Start, " --accept 'a,b' --lose-data"),
+            (Trial, " --accept 'a,b'"),
             (Resume, " --lose-data"),
             (Always, ""),
         ] {
