@@ -20,8 +20,7 @@ fn only_the_sample_servers_backups_and_unseals_are_changed_without_a_journal() {
             name.with_extension("").starts_with("cli/backup") || name == Path::new("cli/check.rs");
         assert!(
             (is_backup || !code.contains("Armed::for_backup"))
-                && (name == Path::new("cli/run/unseal.rs")
-                    || !code.contains("Armed::for_unseal")),
+                && (name == Path::new("cli/run/unseal.rs") || !code.contains("Armed::for_unseal")),
             "{}",
             name.display()
         );
