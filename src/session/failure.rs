@@ -106,7 +106,7 @@ fn next_commands(
         (Error::WouldLoseWrites { .. }, _) | (_, Remedy::KeepWrites) => {
             [keep_writes(), lose_writes(), vec![command("report")]].concat()
         }
-        (Error::ExportFailed { .. }, _) => lose_writes(),
+        (Error::ExportFailed { .. }, _) | (_, Remedy::LeaveCluster) => lose_writes(),
         (_, remedy @ (Remedy::RepairWith(_) | Remedy::RepairPlainly | Remedy::Restore)) => {
             cure_commands(session, state, &remedy)
         }

@@ -9,6 +9,7 @@
 mod auto_unseal;
 mod backup;
 mod cleanup;
+mod client_changes;
 mod direct;
 mod elections;
 mod exact;

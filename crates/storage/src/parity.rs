@@ -23,6 +23,19 @@ const TABLES: [(&str, bool); 4] = [
 /// The root key, and its name before OpenBao 2.3. A newer server renames it with its next keyring.
 const ROOT_KEY: &str = "core/root-key";
 const OLD_ROOT_KEY: &str = "core/master";
+/// Entries that no ordinary request changes or removes. A temporary cluster has others.
+const OF_THE_CLUSTER: [&str; 10] = [
+    "core/cluster/local/info",
+    "core/hsm/barrier-unseal-keys",
+    "core/keyring",
+    "core/recovery-config",
+    "core/recovery-key",
+    "core/seal-config",
+    "core/shamir-kek",
+    "sys/token/salt",
+    OLD_ROOT_KEY,
+    ROOT_KEY,
+];
 /// Up to 2.4 a server writes this entry at each unseal.
 const FEATURE_FLAGS: &str = "core/cluster/feature-flags";
 /// No client can write this policy. A server of 2.7 replaces that of an older one.
@@ -54,9 +67,9 @@ pub struct ParityOptions {
     pub volatile_prefixes: Vec<String>,
     /// `logical/<uuid>/` of the cubbyhole mounts, whose entries disappear with their tokens.
     pub cubbyholes: Vec<String>,
-    /// True if clients could write. Entries that were added or changed below `logical/`, `auth/`
-    /// and `sys/policy/` then count as written. Those that are gone count as deleted, which is
-    /// true only if the copy is known to have been complete.
+    /// True if clients could write. Entries that were added or changed then count as written,
+    /// except those of the seal and the cluster's identity. Those that are gone count as deleted,
+    /// which is true only if the copy is known to have been complete.
     pub served: bool,
 }
 
@@ -109,12 +122,21 @@ pub fn parity(
         changed_ids: Vec::new(),
         tables: BTreeMap::new(),
         lacks_root_key: false,
+        gone_rows: Vec::new(),
+        mounts_with_data: HashSet::new(),
     };
-    merge_digests(reference, snapshot, &mut |key, was, is| match (was, is) {
-        (Some(_), None) => classifier.add_removed(key),
-        (None, Some(_)) => classifier.add_new(key),
-        (was, is) if was == is => classifier.found.identical += 1,
-        _ => classifier.add_changed(key),
+    merge_digests(reference, snapshot, &mut |key, was, is| {
+        if let Some(uuid) = is.and(mount_of(key))
+            && !classifier.mounts_with_data.contains(uuid)
+        {
+            classifier.mounts_with_data.insert(uuid.to_owned());
+        }
+        match (was, is) {
+            (Some(_), None) => classifier.add_removed(key),
+            (None, Some(_)) => classifier.add_new(key),
+            (was, is) if was == is => classifier.found.identical += 1,
+            _ => classifier.add_changed(key),
+        }
     })?;
     Ok(classifier.finish())
 }
@@ -131,6 +153,10 @@ struct Classifier<'a> {
     tables: BTreeMap<String, (bool, u64)>,
     /// True if the root key is gone under its old name, and has not appeared under the new one.
     lacks_root_key: bool,
+    /// Rows of mount tables that disappeared.
+    gone_rows: Vec<String>,
+    /// The UUID of each mount that has entries in the new store.
+    mounts_with_data: HashSet<String>,
 }
 
 impl Classifier<'_> {
@@ -186,7 +212,16 @@ impl Classifier<'_> {
             self.found.new.push(key.to_owned());
         } else if is_of_token(key) || starts_with_any(key, &self.options.cubbyholes) {
             self.gone.push(key.to_owned());
-        } else if self.may_be_written(key) {
+        } else if table_of(key).is_some() {
+            self.gone_rows.push(key.to_owned());
+        } else {
+            self.add_deleted(key);
+        }
+    }
+
+    /// Classifies an entry that the server does not remove by itself.
+    fn add_deleted(&mut self, key: &str) {
+        if self.may_be_written(key) {
             self.found.deleted.push(key.to_owned());
         } else {
             self.found.missing.push(key.to_owned());
@@ -197,9 +232,18 @@ impl Classifier<'_> {
         for (table, (gone, rows)) in std::mem::take(&mut self.tables) {
             let may_be_empty = TABLES.contains(&(local_key(&table), true));
             if gone && rows == 0 && !may_be_empty {
-                self.found.missing.push(table);
+                self.add_deleted(&table);
             } else if gone {
                 self.found.rewritten.push(table);
+            }
+        }
+        // A client that removes a mount removes its entries first.
+        for row in std::mem::take(&mut self.gone_rows) {
+            let uuid = row.rsplit('/').next().unwrap_or_default();
+            if self.mounts_with_data.contains(uuid) {
+                self.found.missing.push(row);
+            } else {
+                self.add_deleted(&row);
             }
         }
         if self.lacks_root_key {
@@ -212,8 +256,7 @@ impl Classifier<'_> {
     /// Accepts missing entries of expired tokens and leases.
     ///
     /// A lease may expire. A token may disappear, or be marked for it, with its lease, and one
-    /// accessor per token; its other entries with any of them. Whole prefixes that vanished do not
-    /// qualify.
+    /// accessor per token; its other entries with any of them. Only a client revokes the others.
     fn classify_gone(&mut self) {
         let gone = std::mem::take(&mut self.gone);
         let changed = std::mem::take(&mut self.changed_ids);
@@ -244,7 +287,7 @@ impl Classifier<'_> {
             if reason {
                 self.found.expired.push(whole.clone());
             } else {
-                self.found.missing.push(whole.clone());
+                self.add_deleted(whole);
             }
         }
     }
@@ -258,8 +301,8 @@ impl Classifier<'_> {
     }
 
     fn may_be_written(&self, key: &str) -> bool {
-        let mut written = ["logical/", "auth/", "sys/policy/"].iter();
-        self.options.served && written.any(|prefix| local_key(key).starts_with(prefix))
+        let is_root_table = TABLES.iter().any(|(table, _)| *table == key);
+        self.options.served && !is_root_table && !OF_THE_CLUSTER.contains(&key)
     }
 
     /// Classifies an entry that was added or changed.
@@ -317,6 +360,13 @@ fn table_of(key: &str) -> Option<&str> {
     let (table, row) = key.rsplit_once('/')?;
     let known = TABLES.iter().any(|(name, _)| *name == local_key(table));
     (known && is_uuid(row)).then_some(table)
+}
+
+/// Returns the UUID of the mount or auth method that stores an entry.
+fn mount_of(key: &str) -> Option<&str> {
+    let (kind, rest) = local_key(key).split_once('/')?;
+    let (uuid, _) = rest.split_once('/')?;
+    matches!(kind, "logical" | "auth").then_some(uuid)
 }
 
 fn is_uuid(id: &str) -> bool {

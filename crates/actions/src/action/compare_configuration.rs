@@ -1,12 +1,22 @@
 //! Compares mounts, auth methods, policies and audit devices of each voter with the source's.
+//!
+//! Clients are served by then, and may have changed them. A client that removes a mount removes its
+//! entries too, so only a mount that is gone beside its entries is a loss.
 
 use std::collections::BTreeSet;
+
+use itertools::Itertools;
 
 use super::prelude::*;
 use super::support::auto_unseal::skip_without_token;
 use super::support::cluster::{can_read, start_cluster};
-use super::support::configuration::{find_differences, read_configuration};
+use super::support::configuration::{
+    find_audit_differences, find_changes_of_clients, find_unserved,
+};
+use super::support::parity::list_with_entries;
+use super::support::parity::replication::StoreDigests;
 use baoctl_core::model::counted;
+use baoctl_storage::changes::MountPaths;
 
 /// See [`super::ActionSpec::CompareConfiguration`].
 pub struct CompareConfiguration;
@@ -46,23 +56,31 @@ impl Action for CompareConfiguration {
         }
         let old = ctx.find_source_keys().await?;
         start_cluster(ctx, &old, &armed).await?;
-        let (mut members, mut differences, mut new) = (Vec::new(), Vec::new(), BTreeSet::new());
+        let (mut members, mut unaudited, mut unserved) =
+            (Vec::new(), Vec::new(), MountPaths::new());
+        let (mut new, mut changed) = (BTreeSet::new(), BTreeSet::new());
         let has_children = !expected.namespaces.is_empty();
         for member in ctx.platform.members() {
             if !can_read(ctx, &member, &old.token).await? {
                 continue;
             }
             let node = ctx.node(&member)?;
-            let found = read_configuration(node.as_ref(), &old.token, has_children).await?;
+            let mut found = read_tables(node.as_ref(), &old.token).await?;
+            if has_children {
+                found.namespaces = read_namespaces_with(node.as_ref(), &old.token, true).await?;
+            }
             new.extend(&name_all(&found) - &name_all(&expected));
-            let found = find_differences(&expected, &found);
-            differences.extend(found.iter().map(|it| format!("{member}: {it}")));
+            changed.extend(find_changes_of_clients(&expected, &found));
+            unserved.extend(find_unserved(&expected, &found));
+            let audit = find_audit_differences(&expected, &found);
+            unaudited.extend(audit.iter().map(|it| format!("{member}: {it}")));
             members.push(member);
         }
+        refuse_lost_mounts(ctx, unserved, &old.token).await?;
         ensure!(
-            differences.is_empty(),
-            "the cluster differs from the source: {}",
-            differences.join("; ")
+            unaudited.is_empty(),
+            "the cluster is not audited like the source: {}. Enable the device as it was, then resume",
+            unaudited.join("; ")
         );
         let audit = match counted(expected.audit.len(), "audit device") {
             count if is_declared => format!(" as on the source, {count} as the release declares"),
@@ -79,13 +97,39 @@ impl Action for CompareConfiguration {
             summary = format!("{summary}; the same in {children}");
         }
         if !new.is_empty() {
-            let new: Vec<String> = new.into_iter().collect();
-            summary = format!("{summary}; created since: {}", new.join(", "));
+            summary = format!("{summary}; created since: {}", new.iter().join(", "));
+        }
+        if !changed.is_empty() {
+            let changed = format!("changed since the unseal: {}", changed.iter().join(", "));
+            summary = format!("{summary}; {changed}");
+            ctx.note(Level::Warn, changed);
         }
         Ok(Evidence::new(summary)
             .with(&MatchingConfiguration { members })
             .into())
     }
+}
+
+/// Refuses a cluster that still stores entries of mounts which a member does not serve.
+async fn refuse_lost_mounts(
+    ctx: &Context,
+    unserved: MountPaths,
+    token: &SecretString,
+) -> Result<()> {
+    if unserved.is_empty() {
+        return Ok(());
+    }
+    let leader = ctx.node(&ctx.await_active_member().await?)?;
+    let store = StoreDigests::read(ctx, leader.as_ref(), token).await?;
+    let lost = list_with_entries(&store, unserved).await?;
+    ensure!(
+        lost.is_empty(),
+        Remedy::LeaveCluster,
+        "the cluster has the entries of {}, and does not serve them. The source's data is \
+         unchanged: see `baoctl docs roll-back`",
+        lost.join(", ")
+    );
+    Ok(())
 }
 
 /// Names the mounts, auth methods, audit devices and child namespaces of a server.

@@ -213,9 +213,9 @@ async fn compare_voter(
     let names = parity.missing.first.iter().chain(&parity.unexplained.first);
     ensure!(
         parity.passed(),
+        Remedy::LeaveCluster,
         "{voter} lacks {} entries, and {} differ for no known reason, for example {}. \
-         {SOURCE_IS_SAFE}. Stop clients from writing and compare again (`baoctl resume`), or roll \
-         back: see `baoctl docs roll-back`",
+         {SOURCE_IS_SAFE}: see `baoctl docs roll-back`",
         parity.missing.total,
         parity.unexplained.total,
         names.take(NAMED).join(", ")

@@ -15,6 +15,8 @@ pub enum Remedy {
     RollBack,
     /// The stores have writes that the run does not know of.
     KeepWrites,
+    /// The new cluster serves, and its data is not sound. A rollback loses or exports its writes.
+    LeaveCluster,
     /// The cluster has to serve all its data first, and `baoctl check` says how.
     Serve,
     /// Keys are missing, or are not those of the data.

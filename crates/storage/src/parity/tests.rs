@@ -322,3 +322,45 @@ fn name_of_the_right_length_is_neither_a_mount_nor_a_token() {
     let lease = format!("sys/expire/id/pki/issue/h{}", "x".repeat(64));
     assert_eq!(plain(&[&lease], &[]).expired.total, 1);
 }
+
+fn served() -> ParityOptions {
+    ParityOptions {
+        served: true,
+        ..ParityOptions::default()
+    }
+}
+
+#[test]
+fn clients_may_change_each_entry_but_those_of_the_seal_and_the_cluster() {
+    for key in [
+        "core/namespaces/ROW",
+        "core/upgrade/1",
+        "sys/config/cors",
+        "sys/password_policy/x",
+        "sys/quotas/rate-limit/x",
+        &format!("{CHILD}core/seal-config"),
+        &format!("{CHILD}sys/token/salt"),
+    ] {
+        assert_eq!(compare(&[], &[key], &served()).written.total, 1, "{key}");
+        assert_eq!(compare(&[key], &[], &served()).deleted.total, 1, "{key}");
+    }
+    for key in OF_THE_CLUSTER.into_iter().chain(["core/mounts"]) {
+        assert_eq!(compare(&[key], &[], &served()).missing.first, [key]);
+    }
+    let other = compare(&["core/shamir-kek=1"], &["core/shamir-kek=2"], &served());
+    assert_eq!(other.unexplained.total, 1);
+    let without_lease = ["sys/token/accessor/z", "sys/token/id/TOKEN"];
+    assert_eq!(compare(&without_lease, &[], &served()).deleted.total, 2);
+}
+
+#[test]
+fn row_of_a_mount_may_go_only_with_its_entries() {
+    for [row, entry] in [
+        ["core/mounts/ROW", "logical/ROW/a"],
+        ["core/auth/ROW", "auth/ROW/a"],
+    ] {
+        assert_eq!(compare(&[row, entry], &[], &served()).deleted.total, 2);
+        let lost = compare(&[row, entry], &[entry], &served());
+        assert_eq!(lost.missing.first, [row.replace("ROW", ROW)]);
+    }
+}

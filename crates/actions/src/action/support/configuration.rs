@@ -5,6 +5,7 @@ use std::fmt::Debug;
 
 use crate::action::prelude::*;
 use baoctl_bao::Node;
+use baoctl_storage::changes::MountPaths;
 
 /// Reads the configuration of a server, with its child namespaces if it has some.
 pub async fn read_configuration(
@@ -21,6 +22,20 @@ pub async fn read_configuration(
 
 /// Lists what is missing or changed. Additions are no differences.
 pub fn find_differences(expected: &Configuration, found: &Configuration) -> Vec<String> {
+    let mut all = find_changes_of_clients(expected, found);
+    all.extend(find_audit_differences(expected, found));
+    all
+}
+
+/// Lists the audit devices that are missing or changed.
+pub fn find_audit_differences(expected: &Configuration, found: &Configuration) -> Vec<String> {
+    let mut all = Vec::new();
+    compare_rows("audit device", &expected.audit, &found.audit, &mut all);
+    all
+}
+
+/// Lists the namespaces, mounts, auth methods and policies that are missing or changed.
+pub fn find_changes_of_clients(expected: &Configuration, found: &Configuration) -> Vec<String> {
     let mut all = Vec::new();
     for was in expected.scopes() {
         let Some(is) = found.scopes().find(|is| is.path == was.path) else {
@@ -36,8 +51,26 @@ pub fn find_differences(expected: &Configuration, found: &Configuration) -> Vec<
         let missing = was.policies.iter().filter(|it| !is.policies.contains(it));
         all.extend(missing.map(|policy| format!("{within}policy {policy} is missing")));
     }
-    compare_rows("audit device", &expected.audit, &found.audit, &mut all);
     all
+}
+
+/// Returns the mounts that are served under no path: each one's route by its storage prefix.
+pub fn find_unserved(expected: &Configuration, found: &Configuration) -> MountPaths {
+    let (mut unserved, served) = (mount_paths(expected), mount_paths(found));
+    unserved.retain(|prefix, _| !served.contains_key(prefix));
+    unserved
+}
+
+/// Names the mounts and auth methods of all namespaces.
+pub fn mount_paths(configuration: &Configuration) -> MountPaths {
+    let mut paths = MountPaths::new();
+    for scope in configuration.scopes() {
+        for (stored, route, mount) in scope.list_mounts() {
+            let name = format!("{}{route} ({})", scope.path, mount.kind);
+            paths.insert(format!("{stored}/"), name);
+        }
+    }
+    paths
 }
 
 fn compare_rows<T: PartialEq + Debug>(

@@ -5,12 +5,13 @@ pub mod replication;
 
 use self::exact::open_list;
 use self::replication::StoreDigests;
+use super::configuration::mount_paths;
 use super::run_files::SealedCopyFiles;
 use crate::action::prelude::*;
 use baoctl_core::model::ParityCounts;
 use baoctl_storage::barrier::UNSEAL_KEYS;
 use baoctl_storage::changes::{Changes, MountPaths};
-use baoctl_storage::{Parity, ParityOptions};
+use baoctl_storage::{DigestList, Parity, ParityOptions};
 
 /// Engines that write to their storage by themselves: rotation, tidying, periodic work.
 const SELF_WRITING_ENGINES: [&str; 7] = [
@@ -73,16 +74,16 @@ pub async fn count_changes(
     blocking(move || Changes::find(&mut source, &mut found, &mounts, &|_| true)).await
 }
 
-/// Names the mounts and auth methods of all namespaces.
-fn mount_paths(configuration: &Configuration) -> MountPaths {
-    let mut paths = MountPaths::new();
-    for scope in configuration.scopes() {
-        for (stored, route, mount) in scope.list_mounts() {
-            let name = format!("{}{route} ({})", scope.path, mount.kind);
-            paths.insert(format!("{stored}/"), name);
-        }
-    }
-    paths
+/// Names those of these mounts that have entries in a store.
+pub async fn list_with_entries(store: &StoreDigests, mounts: MountPaths) -> Result<Vec<String>> {
+    let mut entries = store.open()?;
+    blocking(move || -> Result<_> {
+        let nothing = DigestList::default();
+        let found = Changes::find(&mut nothing.digests(), &mut entries, &mounts, &|_| true)?;
+        let names = mounts.into_values();
+        Ok(names.filter(|it| found.by_mount.contains_key(it)).collect())
+    })
+    .await
 }
 
 /// Returns the configuration of the source.
