@@ -1,7 +1,8 @@
 //! The scratch server: an empty Raft server in a pod of its own.
 //!
 //! It has the release's image, an `emptyDir`, and a listener on the loopback that only a
-//! port-forward reaches. With a seal or a change its pod is that of a trial member.
+//! port-forward reaches. With a seal or a change its pod is that of a trial member, and with a
+//! change its configuration is the members' too.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -28,8 +29,9 @@ use crate::volume::written_store::upload;
 use baoctl_bao::{HttpNode, Node};
 use baoctl_core::files::remove_file;
 use baoctl_core::journal::Armed;
-use baoctl_core::model::{Meter, SilentMeter};
+use baoctl_core::model::{Meter, SilentMeter, StorageKind};
 use baoctl_platform::config::seal::copy_stanzas;
+use baoctl_platform::config::trial::{TrialAccess, redirect};
 use baoctl_platform::config::{ServerConfig, quote};
 use baoctl_platform::image::{change_image, image_of_version};
 use baoctl_platform::scratch::write_scratch_store;
@@ -48,6 +50,8 @@ const AWAIT_STORE: &str =
 const DATA: &str = "/scratch/data";
 const VOTER: &str = "scratch";
 const PORT: u16 = 8200;
+/// The members' own listeners move to the ports after this one.
+const MOVED_PORTS: u16 = 18200;
 
 /// The configuration: no audit devices, open `sys/raw`, a root token for holders of unseal keys.
 const CONFIG: &str = r#"ui = false
@@ -88,14 +92,20 @@ impl ScratchServer for KubernetesPlatform {
         }
         let (mut data, mut container) = (DATA.to_owned(), CONTAINER);
         let effect = "the trial runs only the program of its members";
-        let skipped = describe_skip(&release.set, effect).filter(|_| !options.needs_seal);
-        let is_like_member = options.needs_seal || options.change.is_some() && skipped.is_none();
+        let skipped = describe_skip(&release.set, effect);
+        let tries_config = options.change.is_some() && skipped.is_none();
+        let skipped = skipped.filter(|_| !options.needs_seal);
+        let is_like_member = options.needs_seal || tries_config;
         let mut warnings = Vec::from_iter(skipped);
         let (mut pod, files) = if is_like_member {
-            data = ServerConfig::parse(&release.config)?.path;
-            container = &self.layout.container;
-            let seals = copy_stanzas(&release.config)?;
-            release.config = CONFIG.replace(&quote(DATA), &quote(&data)) + &seals;
+            let real = ServerConfig::parse(&release.config)?;
+            let is_on_raft = real.kind().is_ok_and(|it| it == StorageKind::Raft);
+            (data, container) = (real.path, &self.layout.container);
+            release.config = if tries_config && is_on_raft {
+                redirect_members_config(&release.config)?
+            } else {
+                CONFIG.replace(&quote(DATA), &quote(&data)) + &copy_stanzas(&release.config)?
+            };
             let pod = self.build_like_member(&release, NAME, VOTER, &mut warnings, armed);
             let pod = Box::pin(pod).await?;
             (pod, self.copy_config_map(release.config).await?)
@@ -232,6 +242,16 @@ impl KubernetesPlatform {
         let failed = status::failed_container(&pod).map_or(container, |it| it.0);
         Err(self.explain_start(name, failed, why).await)
     }
+}
+
+/// Returns the members' configuration for a scratch server, which leads without a long election.
+fn redirect_members_config(text: &str) -> Result<String> {
+    let storage = [("node_id", VOTER), ("performance_multiplier", "1")];
+    let mut port = MOVED_PORTS;
+    redirect(text, &storage, TrialAccess::Port(PORT), || {
+        port += 2;
+        Ok(port)
+    })
 }
 
 /// Builds the pod of a server with the configuration in a `ConfigMap`.

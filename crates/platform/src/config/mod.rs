@@ -6,6 +6,7 @@ mod metrics;
 mod new_seal;
 mod reads;
 pub mod seal;
+pub mod trial;
 mod undo;
 
 use std::collections::BTreeMap;

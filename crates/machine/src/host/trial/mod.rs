@@ -2,9 +2,9 @@
 
 mod external;
 mod mounts;
-mod redirect;
 mod unit;
 
+use std::collections::BTreeMap;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,7 +13,6 @@ use std::time::Duration;
 use async_trait::async_trait;
 
 use self::mounts::MountCopier;
-use self::redirect::{ConfigFiles, redirect_all};
 use super::configuration::Configuration;
 use super::container::Container;
 use super::installation::Runner;
@@ -22,12 +21,13 @@ use super::platform::HostPlatform;
 use super::unit::Unit;
 use super::writable::try_replace;
 use crate::local::{
-    Machine, NODE_ID, SCRATCH, Service, discard_own_scratch, start_own_scratch, try_migrate,
+    Machine, Member, NODE_ID, SCRATCH, Service, discard_own_scratch, start_own_scratch, try_migrate,
 };
 use baoctl_bao::{HttpNode, Transport};
 use baoctl_core::files::{self, file_error};
 use baoctl_core::journal::Armed;
 use baoctl_core::model::Meter;
+use baoctl_platform::config::trial::{TrialAccess, redirect};
 use baoctl_platform::config::{change_seals, list_seals};
 use baoctl_platform::scratch::write_scratch_store;
 use baoctl_platform::settings::name_of;
@@ -40,6 +40,19 @@ use baoctl_storage::StoreVoter;
 const SOCKET: &str = "api.sock";
 /// Time for an empty server to answer.
 const START_LIMIT: Duration = Duration::from_secs(90);
+
+/// The text of each configuration file, by its path on this machine.
+type ConfigFiles = BTreeMap<PathBuf, String>;
+
+/// Redirects all files. `data` and `socket` are paths as the trial's server names them.
+fn redirect_all(files: ConfigFiles, data: &Path, socket: &Path) -> Result<ConfigFiles> {
+    let (data, socket) = (data.to_string_lossy(), socket.to_string_lossy());
+    let (storage, access) = ([("path", &*data)], TrialAccess::Socket(&socket));
+    let find_ports = || Ok(Member::on_free_ports(SCRATCH)?.api_port);
+    let each =
+        |(path, text): (_, String)| Ok((path, redirect(&text, &storage, access, find_ports)?));
+    files.into_iter().map(each).collect()
+}
 
 /// A trial unit or container that is ready to start. The paths are those of this machine.
 struct TrialServer {

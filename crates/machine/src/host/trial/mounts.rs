@@ -6,7 +6,7 @@ use std::io;
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 
-use super::redirect::ConfigFiles;
+use super::ConfigFiles;
 use baoctl_core::files::{self, file_error};
 use baoctl_platform::Result;
 

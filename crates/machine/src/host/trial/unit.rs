@@ -5,7 +5,7 @@
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
-use super::redirect::redirect_all;
+use super::redirect_all;
 use super::{SOCKET, TrialServer};
 use crate::host::configuration::Configuration;
 use crate::host::process::ServerProcess;
