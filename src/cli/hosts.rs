@@ -4,6 +4,7 @@
 //! makes the calls that `plan` chooses. It keeps nothing, so it can be killed and started again.
 
 mod cipher;
+mod connection;
 mod flags;
 mod plan;
 mod request;

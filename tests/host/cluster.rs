@@ -228,7 +228,11 @@ fn three_machines_become_one_cluster_and_return_byte_for_byte() {
         "printf '#!/bin/sh\\necho {}\\n' >/usr/local/bin/baoctl; chmod +x /usr/local/bin/baoctl",
         version.trim()
     ));
+    let count_logins =
+        || third.shell("journalctl --sync; journalctl | grep -c 'Accepted publickey' || true");
+    let logins: u32 = count_logins().trim().parse().unwrap();
     machines.baoctl(&["check"]);
+    assert_eq!(count_logins().trim(), (logins + 1).to_string());
     let sum = run(&["sha256sum", BAOCTL]);
     assert!(
         third

@@ -11,6 +11,7 @@ use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 use super::cipher;
+use super::connection::Connection;
 use crate::VERSION;
 use crate::attach::can_ask;
 use crate::session::{CommandError, Exit, OrExit, Result};
@@ -52,24 +53,30 @@ impl OwnProgram {
 }
 
 /// A machine, and the operator's command for the lines that it prints.
-pub(super) struct Machine(RemoteCaller);
+pub(super) struct Machine {
+    caller: RemoteCaller,
+    connection: Connection,
+}
 
 impl Machine {
     pub fn new(name: &str, caller: &RemoteCaller) -> Self {
-        Self(RemoteCaller {
-            machine: name.to_owned(),
-            ..caller.clone()
-        })
+        Self {
+            caller: RemoteCaller {
+                machine: name.to_owned(),
+                ..caller.clone()
+            },
+            connection: Connection::prepare(name),
+        }
     }
 
     /// Gives the runs that later calls start this id of their operation.
     pub fn set_operation(&mut self, id: Option<String>) {
-        self.0.operation = id;
+        self.caller.operation = id;
     }
 
     /// Returns the name that `ssh` knows.
     pub fn name(&self) -> &str {
-        &self.0.machine
+        &self.caller.machine
     }
 
     /// Runs `baoctl` at this terminal.
@@ -84,12 +91,12 @@ impl Machine {
                 let name = self.name();
                 let why = format!("{name}: the connection ended, or baoctl was killed there");
                 // These may end meanwhile, and the same command would start another.
-                let is_once = ["rotate-keys", "restore"].contains(&&*self.0.typed[0])
+                let is_once = ["rotate-keys", "restore"].contains(&&*self.caller.typed[0])
                     && !words.iter().any(|it| it == "--dry-run");
                 let next = if is_once {
-                    self.0.format("resume")
+                    self.caller.format("resume")
                 } else {
-                    self.0.repeat()
+                    self.caller.repeat()
                 };
                 let next = next + "    # a run continues there";
                 Err(CommandError::new(Exit::Unknown, why).hint(next))
@@ -114,7 +121,7 @@ impl Machine {
     /// Returns the script that runs `baoctl`, and brings the keys to the machine.
     fn script(&self, words: &[String], keys: Option<&Keys>) -> Result<String> {
         let words: Vec<String> = words.iter().map(|word| quote(word)).collect();
-        let caller = quote(&serde_json::to_string(&self.0)?);
+        let caller = quote(&serde_json::to_string(&self.caller)?);
         let command = format!(
             "export {CALLER}={caller}; {PATH} exec baoctl {}",
             words.join(" ")
@@ -189,7 +196,7 @@ impl Machine {
             "{}: cannot write {SENT_SNAPSHOT} there; its server is unchanged",
             self.name()
         );
-        Exit::Failed.refuse(why, self.0.repeat())
+        Exit::Failed.refuse(why, self.caller.repeat())
     }
 
     /// Reads the file of `--token-out`; `None` if the operator has moved it.
@@ -245,11 +252,8 @@ impl Machine {
     fn ssh(&self, at_terminal: bool, script: &str) -> Command {
         let script = format!("sh -c {}", quote(script));
         let script = format!("if [ $(id -u) = 0 ]; then exec {script}; fi; exec sudo -n {script}");
-        let mut command = Command::new("ssh");
-        command.args(at_terminal.then_some("-t"));
-        let command_line = format!("sh -c {}", quote(&script));
-        // A machine that is off may send no refusal.
-        command.args(["-oConnectTimeout=30", "--", self.name(), &command_line]);
+        let mut command = self.connection.ssh(at_terminal.then_some("-t").as_slice());
+        command.arg(format!("sh -c {}", quote(&script)));
         command
     }
 
