@@ -1,4 +1,4 @@
-//! Measures a client's longest gap while three voters get a seal, keys and a version, beside a step-down.
+//! Measures a client's longest gap while three voters restart and get a seal, keys and a version, beside a step-down.
 //!
 //! `RUNS=20` repeats it 20 times, each on a new cluster.
 #![allow(missing_docs, clippy::expect_used, clippy::print_stdout)]
@@ -16,11 +16,17 @@ use common::source::{CONSENT, Source, put};
 use common::{Table, Target, median};
 
 const NEWER_BAO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/.cache/bao/2.7.2/bao");
-const COMMANDS: [&str; 4] = ["step-down", "migrate-seal", "rotate-keys", "upgrade"];
+const COMMANDS: [&str; 5] = [
+    "step-down",
+    "restart",
+    "migrate-seal",
+    "rotate-keys",
+    "upgrade",
+];
 
 fn main() {
     let runs = std::env::var("RUNS").map_or(5, |it| it.parse().expect("RUNS is a number"));
-    let all: Vec<[f64; 4]> = (0..runs).map(|_| measure_each()).collect();
+    let all: Vec<[f64; 5]> = (0..runs).map(|_| measure_each()).collect();
     let gap = |command: usize| median(all.iter().map(|it| it[command]));
     let title = format!("longest gap, 3 voters, s, median of {runs}");
     let mut table = Table::new(&title, "baoctl", COMMANDS[0]);
@@ -43,7 +49,7 @@ fn install(program: &Path, bao: &Path) {
 }
 
 /// Returns the gap of each of `COMMANDS` on a new cluster.
-fn measure_each() -> [f64; 4] {
+fn measure_each() -> [f64; 5] {
     let own = common::directory();
     let path = |name: &str| own.path().join(name).display().to_string();
     let (program, key, seal) = (own.path().join("bao"), path("key"), path("seal.hcl"));
@@ -67,11 +73,18 @@ fn measure_each() -> [f64; 4] {
         // The old leader stands again after 10 s.
         sleep(Duration::from_secs(12));
     });
+    let restart = measure(&["restart"]);
     let seal = measure(&["migrate-seal", "--seal", &seal]);
     let out = path("keys.json");
     let keys = measure(&["rotate-keys", "--shares=5", "--threshold=3", "--out", &out]);
     install(&program, Path::new(NEWER_BAO));
-    [step_down, seal, keys, measure(&["upgrade", "--to=2.7.2"])]
+    [
+        step_down,
+        restart,
+        seal,
+        keys,
+        measure(&["upgrade", "--to=2.7.2"]),
+    ]
 }
 
 /// Returns the longest time without an acknowledged write. After an error the client takes the next member.

@@ -39,8 +39,8 @@ path "sys/storage/raft/autopilot/state" { capabilities = ["read"] }
 # the unseal shares.
 path "sys/storage/raft/snapshot" { capabilities = ["read"] }
 
-# `baoctl upgrade` and `baoctl migrate-seal` also need the next lines: remove their `# `. The leader
-# steps down, and `upgrade` reads which plugins are registered. To ask a mount needs no right.
+# `baoctl upgrade`, `restart` and `migrate-seal` also need the next lines: remove their `# `. The
+# leader steps down, and `upgrade` reads which plugins are registered. To ask a mount needs no right.
 #
 # path "sys/step-down" { capabilities = ["update", "sudo"] }
 # path "sys/plugins/catalog" { capabilities = ["read"] }

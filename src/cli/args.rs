@@ -278,6 +278,7 @@ impl SnapshotArgs {
             RunKind::MigrateSeal
             | RunKind::RotateKeys
             | RunKind::Upgrade
+            | RunKind::Restart
             | RunKind::Overwrite
             | RunKind::Schedule => (
                 "needs the arguments of its command",

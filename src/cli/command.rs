@@ -13,8 +13,8 @@ use super::run::ON_RAFT;
 use super::target::RELEASE;
 use super::{
     attach, backup, check, cleanup, completions, docs, history, hosts, interview, join, land, man,
-    migrate_raft, migrate_seal, migrate_vault, refused, rehearse, repair, report, reseed, restore,
-    resume, rollback, rotate_keys, runbook, scale, snapshot, status, upgrade, watch,
+    migrate_raft, migrate_seal, migrate_vault, refused, rehearse, repair, report, reseed, restart,
+    restore, resume, rollback, rotate_keys, runbook, scale, snapshot, status, upgrade, watch,
 };
 use crate::attach::{can_ask, is_run_process};
 use crate::session::{Exit, OrExit, Result, stop_on_signal};
@@ -105,7 +105,14 @@ const TASKS: [(&str, &[&str]); 8] = [
     ("After it", &["history", "report", "land", "cleanup"]),
     (
         "Change a cluster on Raft",
-        &["scale", "migrate-seal", "rotate-keys", "upgrade", "repair"],
+        &[
+            "scale",
+            "migrate-seal",
+            "rotate-keys",
+            "upgrade",
+            "restart",
+            "repair",
+        ],
     ),
     ("Practise on this machine", &["rehearse"]),
     ("Data", &["backup", "snapshot"]),
@@ -143,6 +150,7 @@ enum Command {
     MigrateSeal(migrate_seal::Args),
     RotateKeys(rotate_keys::Args),
     Upgrade(upgrade::Args),
+    Restart(restart::Args),
     Repair(repair::Args),
     Rehearse(rehearse::Args),
     Backup(backup::Args),
@@ -261,6 +269,7 @@ impl Command {
             | Self::MigrateSeal(migrate_seal::Args { start, .. })
             | Self::RotateKeys(rotate_keys::Args { start, .. })
             | Self::Upgrade(upgrade::Args { start, .. })
+            | Self::Restart(restart::Args { start })
             | Self::Repair(repair::Args { start, .. })
             | Self::Join(join::Args { start, .. }) => start.live_output(),
             Self::Rehearse(args) => Some(args.output.clone()),
@@ -330,6 +339,7 @@ fn run(command: Command) -> Result<Exit> {
         Command::Scale(args) => wait_for(scale::run(args)),
         Command::MigrateSeal(args) => wait_for(migrate_seal::run(args)),
         Command::RotateKeys(args) => wait_for(rotate_keys::run(args)),
+        Command::Restart(args) => wait_for(restart::run(args)),
         Command::Upgrade(args) => wait_for(upgrade::run(args)),
         Command::Repair(args) => wait_for(repair::run(args)),
         Command::Join(args) => wait_for(join::run(args)),

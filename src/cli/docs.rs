@@ -12,7 +12,7 @@ macro_rules! topics {
 }
 
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 48] = topics![
+const TOPICS: [(&str, &str); 49] = topics![
     "whole-way" "guide/whole-way.md",
     "terminal" "guide/at-a-terminal.md",
     "platforms" "platforms.md",
@@ -43,6 +43,7 @@ const TOPICS: [(&str, &str); 48] = topics![
     "migrate-seal" "guide/migrate-seal.md",
     "rotate-keys" "guide/rotate-keys.md",
     "upgrade" "guide/upgrade.md",
+    "restart" "guide/restart.md",
     "restore" "guide/restore-a-snapshot.md",
     "read-a-snapshot" "guide/read-a-snapshot.md",
     "reseed" "guide/reseed.md",

@@ -28,6 +28,7 @@ mod rehearse;
 mod repair;
 mod report;
 mod reseed;
+mod restart;
 mod restore;
 mod resume;
 mod rollback;

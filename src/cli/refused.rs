@@ -11,7 +11,7 @@ use baoctl_core::files::create_private_directory;
 use baoctl_core::model::RemoteCaller;
 
 /// The commands that start a run which `rollback` can mean.
-const STARTING: [&str; 10] = [
+const STARTING: [&str; 11] = [
     "migrate-raft",
     "migrate-vault",
     "restore",
@@ -21,6 +21,7 @@ const STARTING: [&str; 10] = [
     "migrate-seal",
     "rotate-keys",
     "upgrade",
+    "restart",
     "repair",
 ];
 

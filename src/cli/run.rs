@@ -26,7 +26,13 @@ use baoctl_engine::StepRange;
 use baoctl_platform::standbys::{CONSISTENT_READS, STANDBY_READS};
 
 /// The commands that change a cluster on Raft as it is.
-pub(super) const ON_RAFT: [&str; 4] = ["repair", "migrate-seal", "rotate-keys", "upgrade"];
+pub(super) const ON_RAFT: [&str; 5] = [
+    "repair",
+    "restart",
+    "migrate-seal",
+    "rotate-keys",
+    "upgrade",
+];
 
 /// Flags of every command that starts a run.
 #[derive(Debug, clap::Args)]

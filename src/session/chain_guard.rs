@@ -87,7 +87,7 @@ pub(super) fn check_selected(
         ));
     }
     check_others_have_ended(target, chain)?;
-    // Only --keep-writes reopens a run that finished ones follow.
+    // Only --keep-writes reopens a run that finished ones follow, unless they are restarts.
     let is_followed = matches!(command, RunCommand::RollBack(_))
         && chain.list_finished_after(run.id).next().is_some();
     let obstacle = chain.find_later_obstacle(run, chain.keep.is_some());

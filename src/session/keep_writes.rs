@@ -34,7 +34,7 @@ impl RunSession {
         let mut later = self.chain.list_finished_after(self.run);
         let seal = later.find_map(|it| match it.request()? {
             Request::Seal(seal, _) => Some(seal.kind),
-            Request::Version(_) | Request::Keys(_) => None,
+            Request::Version(_) | Request::Keys(_) | Request::Restart => None,
         });
         engine.ctx.keep_writes(seal);
         // A machine that has joined only leaves the cluster. The first one keeps the writes.

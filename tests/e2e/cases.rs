@@ -38,6 +38,10 @@ pub const COVERAGE: Coverage = &[
         ],
     ),
     ("damaged_store_and_two_lost_disks_are_repaired", &["repair"]),
+    (
+        "restart_loads_new_values_and_refuses_bad_ones",
+        &["restart"],
+    ),
     ("reseed_and_rollback", &["reseed"]),
     (
         "deployment_moves_to_the_release_beside_it",
@@ -105,6 +109,7 @@ pub const SHARED: &[Case] = cases![
     rescue::full_server_scaled_to_zero_is_rescued,
     rescue::full_upgrade_to_2_7_that_stopped_the_server_is_rescued,
     reseed::reseed_and_rollback,
+    restart::restart_loads_new_values_and_refuses_bad_ones,
     restore_snapshot::full_snapshot_restores_a_lost_cluster,
     disaster::full_new_shares_and_the_scheduled_file_bring_all_voters_back,
     disaster::full_transit_and_the_scheduled_file_bring_all_voters_back,

@@ -41,6 +41,7 @@ mod released;
 mod repair;
 mod rescue;
 mod reseed;
+mod restart;
 mod restore_snapshot;
 mod rollback;
 mod rolling;

@@ -27,6 +27,7 @@ mod platform;
 mod released;
 mod repair;
 mod reseed;
+mod restart;
 mod restore_snapshot;
 mod rollback;
 mod rollback_consent;

@@ -28,6 +28,7 @@ pub enum Change {
     Version,
     Seal(&'static str),
     Keys(Shares),
+    Restart,
 }
 
 /// What happens while no process runs.
@@ -113,6 +114,7 @@ impl Case {
     pub fn lab(self) -> Lab {
         let runbook = match self.change {
             Change::Version => "upgrade",
+            Change::Restart => "restart",
             Change::Seal(_) => "migrate-seal",
             Change::Keys(_) => "rotate-keys",
         };
@@ -123,6 +125,7 @@ impl Case {
         lab.world().serving_mut().key_file.clone_from(&out);
         lab.keys_file = self.has_keys_file.then(|| lab.write_keys(&old));
         lab.request = Some(match self.change {
+            Change::Restart => Request::Restart,
             Change::Version => Request::Version(NEW_VERSION.to_owned()),
             Change::Seal(kind) => {
                 let stanza = (kind != SHAMIR).then(|| format!("seal {kind:?} {{\n}}\n"));
@@ -223,6 +226,12 @@ impl Case {
                 let_settle(lab).await;
                 accept_loss(lab, exports);
                 ended = run_process(lab).await;
+            }
+            ProcessEnd::Returned(Err(Error::CannotRollBack { .. }))
+                if self.change == Change::Restart && lab.state().ended_at().is_some() =>
+            {
+                self.check_finished(lab).await;
+                return Ok(());
             }
             ProcessEnd::Returned(Err(Error::CannotRollBack { .. }))
                 if matches!(self.change, Change::Keys(_)) =>
@@ -339,6 +348,7 @@ impl Case {
         let keys = lab.world().key_sets.last().unwrap().clone();
         let mut in_secret = keys.shares.clone();
         match self.change {
+            Change::Restart => {}
             Change::Version => NEW_VERSION.clone_into(&mut settings.version),
             Change::Seal(kind) => {
                 kind.clone_into(&mut settings.seal);

@@ -47,6 +47,7 @@ const COVERAGE: commands::Coverage = &[
             "rotate-keys",
             "migrate-seal",
             "upgrade",
+            "restart",
             "backup",
         ],
     ),

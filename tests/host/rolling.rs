@@ -96,6 +96,22 @@ fn repair_old_file(host: &Container, file: &str, text: &str) {
     assert_status(host, "type", "static");
 }
 
+/// A line on which no server starts is refused while the server serves. Another one is loaded.
+fn restart_with_a_new_line(host: &Container) {
+    let (file, process) = (
+        "/etc/openbao/openbao.hcl",
+        "systemctl show -p MainPID openbao",
+    );
+    let before = host.shell(process);
+    host.shell(&format!("echo 'max_lease_ttl = \"48h\"' >>{file}"));
+    baoctl(host, "restart", 1, &["cannot have DefaultLeaseTTL larger"]);
+    assert_eq!(host.shell(process), before);
+    host.shell(&format!("echo 'default_lease_ttl = \"24h\"' >>{file}"));
+    baoctl(host, "resume", 0, &["clients waited for each restart"]);
+    assert_ne!(host.shell(process), before);
+    assert_status(host, "type", "static");
+}
+
 #[test]
 fn unit_with_an_unseal_script_gets_a_seal_new_keys_and_2_7_and_returns_from_it() {
     let host = start_host("rolling");
@@ -121,6 +137,8 @@ fn unit_with_an_unseal_script_gets_a_seal_new_keys_and_2_7_and_returns_from_it()
 
     let rotate = "rotate-keys --shares 5 --threshold 3 --out /root/new.json";
     baoctl(&host, rotate, 0, &["3 of 5 new recovery keys"]);
+
+    restart_with_a_new_line(&host);
 
     host.shell("cp /usr/bin/bao /root/bao");
     let upgrade = "upgrade --to 2.7.2";
@@ -202,6 +220,13 @@ fn change_seal_and_version(all: &Machines) {
     for host in &all.machines {
         assert_status(host, "type", "static");
     }
+    let list_processes = || {
+        let all = all.machines.iter();
+        Vec::from_iter(all.map(|it| it.shell("systemctl show -p MainPID openbao")))
+    };
+    let before = list_processes();
+    all.baoctl(&["restart"]);
+    assert!(list_processes().iter().zip(&before).all(|it| it.0 != it.1));
 
     for host in &all.machines {
         install(host, NEWER_BAO);

@@ -195,7 +195,7 @@ pub(in crate::cli) fn list_arguments(state: &State) -> Option<RunArguments> {
             let holders = keys.holders.iter().map(|it| it.display()).join(",");
             add("encrypt-to", (!holders.is_empty()).then_some(holders));
         }
-        None => {}
+        Some(Request::Restart) | None => {}
     }
     let runbook = &header.runbook;
     let file = runbook.file.as_ref().map(|it| it.display().to_string());

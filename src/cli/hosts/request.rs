@@ -23,7 +23,7 @@ pub(super) enum Verb {
     Resume,
     RollBack,
     Migrate,
-    /// `upgrade` and `migrate-seal`.
+    /// `upgrade`, `restart` and `migrate-seal`.
     Roll,
     RotateKeys,
     Repair,
@@ -41,7 +41,7 @@ impl Verb {
             "resume" => Self::Resume,
             "rollback" => Self::RollBack,
             "migrate-raft" => Self::Migrate,
-            "upgrade" | "migrate-seal" => Self::Roll,
+            "upgrade" | "restart" | "migrate-seal" => Self::Roll,
             "rotate-keys" => Self::RotateKeys,
             "repair" => Self::Repair,
             "restore" => Self::Restore,

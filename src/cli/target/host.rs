@@ -87,7 +87,7 @@ fn find_set_back(
 fn find_seal(chain: &Chain) -> Option<NewSeal> {
     let seal_of = |run: &ChainRun| match run.request()? {
         Request::Seal(seal, _) => Some(seal),
-        Request::Version(_) | Request::Keys(_) => None,
+        Request::Version(_) | Request::Keys(_) | Request::Restart => None,
     };
     let is_changing = chain.find_unfinished().and_then(seal_of).is_some();
     let newest = chain.list_in_force().rev().find_map(seal_of);

@@ -203,6 +203,7 @@ impl Chain {
                 keeps_writes && later.has_finished() && !later.profile.loses_writes();
             let why = match later.explain_no_rollback() {
                 _ if later.replaces_data() => "it has given the target other data",
+                _ if later.has_finished() && later.profile.keeps_state() => continue,
                 _ if is_taken_along && run.profile.is_started_by("migrate-raft") => continue,
                 Some(why) if later.has_finished() || later.error.is_some() => why,
                 None if later.has_finished() || !later.has_ended() => {
@@ -227,7 +228,8 @@ impl Chain {
 
     /// Says what a new run of this operation does to the rollbacks of earlier ones.
     pub(super) fn describe_new_run(&self, profile: &Profile) -> Option<String> {
-        let names = profile.marker.and(self.name_reversible(Uuid::max()))?;
+        let marker = profile.marker.filter(|_| !profile.keeps_state());
+        let names = marker.and(self.name_reversible(Uuid::max()))?;
         let replaces = profile
             .replaces_data()
             .then_some("it gives the target other data");

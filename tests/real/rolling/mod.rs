@@ -13,6 +13,7 @@ mod newer_backups;
 mod overwrite;
 mod reads;
 mod repair;
+mod restart;
 mod seal;
 mod sequences;
 mod upgrade;

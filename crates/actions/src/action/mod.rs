@@ -472,7 +472,7 @@ kinds::table! { |planned|
         /// Where it stops.
         to: RollTo,
     }: "roll-members", Outage, Ordered, [] => roll_members::RollMembers { to },
-        Prerequisite("set-version or add-seal", "no member is outdated before that");
+        Prerequisite("try-change", "a member may not start again");
 
     /// Makes the shares of `baoctl rotate-keys` and stores them. They are not in force yet.
     MakeKeys {}: "make-keys", Change, Ordered, [] => rotate_keys::MakeKeys,

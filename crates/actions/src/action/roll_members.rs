@@ -4,14 +4,19 @@ use super::RollTo;
 use super::prelude::*;
 use super::support::mounts::{ask_mounts, name_sealed_namespaces};
 use super::support::return_point::{read_leading_version, renew_if_outdated};
-use super::support::rolling::Pass;
-use super::support::settings::has_change;
+use super::support::rolling::{Pass, await_spokesman, start_and_open};
+use super::support::settings::{describe_restarts, has_change, name_given_settings};
 use super::support::voters::count_voters;
 use baoctl_platform::SealStage;
 
 /// See [`super::ActionSpec::RollMembers`].
 pub struct RollMembers {
     pub to: RollTo,
+}
+
+/// True if the run changes nothing in the release, so that no other action opens the members.
+fn is_restart(ctx: &Context) -> bool {
+    ctx.inputs.request == Some(Request::Restart)
 }
 
 impl RollMembers {
@@ -27,6 +32,7 @@ impl RollMembers {
             Request::Seal(seal, _) if !seal.stanza.is_empty() => {
                 format!("`{}` seal on {members}, unsealed without a key", seal.kind)
             }
+            Request::Restart => format!("a restart of {members}"),
             _ => format!("unseal shares on {members}"),
         };
         Ok(if cluster.voters == 1 {
@@ -96,6 +102,14 @@ impl Action for RollMembers {
         .to_owned()
     }
 
+    fn describe_consequences(&self, ctx: &Context) -> Vec<String> {
+        if is_restart(ctx) {
+            describe_restarts(ctx)
+        } else {
+            Vec::new()
+        }
+    }
+
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let mut calls = calls![
             "each outdated follower: restart, unseal, wait until it has the leader's Raft index"
@@ -137,11 +151,23 @@ impl Action for RollMembers {
             SealStage::Forward
         };
         let change = ctx.request()?.change_at(stage);
-        ensure!(
-            has_change(ctx, &change).await?,
-            "something has changed the release back, and a member would restart with that: find out what, then roll back"
-        );
-        let pass = Pass::open(ctx, &format!("{stage:?}"), &change).await?;
+        let mut name = format!("{stage:?}");
+        if let Some(given) = name_given_settings(ctx).await? {
+            let trial = ctx.find_action("try-change");
+            if let Some((step, _)) = trial.filter(|_| ctx.find().as_ref() != Some(&given)) {
+                let why = "the configuration has changed since its trial: trying it again";
+                let (to, why) = (step.clone(), why.to_owned());
+                return Ok(Outcome::Rewind { to, why });
+            }
+            // Members that have restarted with other settings restart once more.
+            name = given.0;
+        } else {
+            ensure!(
+                has_change(ctx, &change).await?,
+                "something has changed the release back, and a member would restart with that: find out what, then roll back"
+            );
+        }
+        let pass = Pass::open(ctx, &name, &change).await?;
         let mut restarted = Vec::new();
         if self.to == RollTo::All && ctx.find::<ReturnPoint>().is_some() {
             restarted = pass.run(RollTo::Followers, &armed).await?.members;
@@ -182,5 +208,38 @@ impl Action for RollMembers {
         }
         let result = Achievement(Self::describe_result(ctx)? + &clause);
         Ok(evidence.with(&found).with(&result).into())
+    }
+
+    async fn check_undo(&self, ctx: &Context) -> Result<Option<String>> {
+        ensure!(
+            !is_restart(ctx) || ctx.state.ended_at().is_none(),
+            "a restart changes nothing that could be undone. To return to the old configuration, deploy it and run \
+             `baoctl restart`"
+        );
+        Ok(None)
+    }
+
+    fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
+        Ok(calls![if is_restart(ctx) => "each member that is down or sealed: start and unseal"])
+    }
+
+    /// A member that fails on its configuration must not keep the run from ending.
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
+        let (keys, mut failures) = (ctx.find_source_keys().await?, Vec::new());
+        for member in ctx.platform.members() {
+            match start_and_open(ctx, &member, &keys, &armed).await {
+                Err(error) if !error.is_transient() => failures.push(error.to_string()),
+                opened => opened?,
+            }
+        }
+        Ok(match failures.first() {
+            Some(why) => Remark::task(format!(
+                "correct the configuration, then run `baoctl repair`: {why}"
+            )),
+            None => {
+                await_spokesman(ctx).await?;
+                "each member runs, and is unsealed".into()
+            }
+        })
     }
 }

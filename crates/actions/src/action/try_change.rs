@@ -7,6 +7,7 @@ use super::support::auto_unseal::await_own_unseal;
 use super::support::change_trial::{open_on_scratch, start_on_copy};
 use super::support::run_files::STORE_SNAPSHOT;
 use super::support::scratch_keys::make_root_token;
+use super::support::settings::name_given_settings;
 use super::support::trial::{remove_scratch, undo_trial};
 use baoctl_bao::Node;
 use baoctl_core::files::remove_file;
@@ -22,11 +23,15 @@ async fn open_copy(ctx: &Context, armed: &Armed) -> Result<(Evidence, Vec<String
     let copy = (ctx.fact::<Backup>()?.into_snapshot(), EntryFilter::Inert);
     let change = ctx.request()?.change_at(SealStage::Forward);
     let needs_seal = change.seal.is_some() || ctx.fact::<CheckedCluster>()?.seal != SHAMIR;
+    let given = name_given_settings(ctx).await?;
     let started = open_on_scratch(ctx, copy, &change, needs_seal, armed).await?;
     let (node, mut warnings) = (started.node, started.warnings);
     let status = node.seal_status().await?;
     let found = format!("OpenBao {} with the `{}` seal", status.version, status.kind);
-    let (version, seal) = (change.version, change.seal.map(|it| it.0));
+    let old = ctx.fact::<Source>()?.version;
+    // A tag without numbers may lead to another version by now.
+    let version = change.version.or(given.as_ref().map(|_| old.clone()));
+    let seal = change.seal.map(|it| it.0);
     ensure!(
         version.is_none_or(|it| it == status.version)
             && seal.as_ref().is_none_or(|it| it.kind == status.kind),
@@ -38,9 +43,8 @@ async fn open_copy(ctx: &Context, armed: &Armed) -> Result<(Evidence, Vec<String
     if started.may_make_key && seal.is_some_and(|it| !it.stanza.is_empty()) {
         Box::pin(open_again(ctx, node.as_ref(), armed)).await?;
     }
-    let old = ctx.fact::<Source>()?.version;
     let image = started.former_image.filter(|it| it.contains(&old));
-    let evidence = Evidence::new(format!("{found} opens the copy"));
+    let evidence = Evidence::new(format!("{found} opens the copy")).with_optional(given);
     Ok((evidence.with_optional(image.map(FormerImage)), warnings))
 }
 
@@ -122,7 +126,8 @@ impl Action for TryChange {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        let is_done = ctx.find::<TriedChange>().is_some();
+        let is_done =
+            ctx.find::<TriedChange>().is_some() && name_given_settings(ctx).await? == ctx.find();
         Ok(Observation::done_if(is_done, "the copy opens"))
     }
 

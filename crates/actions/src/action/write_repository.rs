@@ -34,7 +34,7 @@ fn describe(root: &Path, change: &Change, branch: &Branch) -> String {
 impl Action for WriteRepository {
     fn title(&self, ctx: &Context) -> String {
         let what = match ctx.inputs.request {
-            None => "the release on Raft",
+            None | Some(Request::Restart) => "the release on Raft",
             Some(Request::Version(_)) => "the release's new version",
             Some(Request::Seal(..)) => "the release's new seal",
             Some(Request::Keys(_)) => "the release's encrypted unseal Secret",

@@ -10,6 +10,7 @@ mod plain;
 mod repair;
 mod request;
 mod reseed;
+mod restart;
 mod restore;
 mod route;
 mod scale;
@@ -46,6 +47,7 @@ fn of_kind(kind: RunKind) -> &'static dyn Operation {
         RunKind::MigrateSeal => &seal::MigrateSeal,
         RunKind::RotateKeys => &keys::RotateKeys,
         RunKind::Upgrade => &upgrade::Upgrade,
+        RunKind::Restart => &restart::Restart,
         RunKind::Repair => &repair::Repair,
         RunKind::Overwrite => &overwrite::Overwrite,
         RunKind::Schedule => &schedule::ScheduleBackups,
@@ -64,6 +66,7 @@ pub const fn command_of(kind: RunKind) -> &'static Command {
         RunKind::MigrateSeal => &seal::COMMAND,
         RunKind::RotateKeys => &keys::COMMAND,
         RunKind::Upgrade => &upgrade::COMMAND,
+        RunKind::Restart => &restart::COMMAND,
         RunKind::Repair => &repair::COMMAND,
         RunKind::Overwrite => &overwrite::COMMAND,
         RunKind::Schedule => &schedule::COMMAND,

@@ -38,7 +38,7 @@ pub(super) fn list_leftovers(state: &State) -> Vec<Remark> {
         Request::Keys(_) if is_on_host && fact::<AutoSeal>(state).is_none() => {
             leftovers.push(Remark::task("give the new shares to whatever unseals the servers"));
         }
-        Request::Keys(_) => {}
+        Request::Keys(_) | Request::Restart => {}
         Request::Version(_) if is_on_host => {}
         _ if has_reconcilers => {}
         _ => leftovers.push(Remark::task("make the same change in the source of the servers' configuration (values, Git, Ansible)")),

@@ -18,7 +18,7 @@ macro_rules! embed {
 }
 
 /// The built-in runbooks, as name and YAML.
-pub const EMBEDDED: [(&str, &str); 18] = embed![
+pub const EMBEDDED: [(&str, &str); 19] = embed![
     "migrate-raft",
     "migrate-raft-fast",
     "operator-migrate",
@@ -33,6 +33,7 @@ pub const EMBEDDED: [(&str, &str); 18] = embed![
     "migrate-seal",
     "rotate-keys",
     "upgrade",
+    "restart",
     "repair",
     "restore-host",
     "restore-over",

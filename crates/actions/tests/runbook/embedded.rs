@@ -50,7 +50,7 @@ fn migrate_raft_has_the_documented_steps() {
 #[test]
 fn unknown_runbook_is_refused_with_a_suggestion() {
     let error = Loaded::resolve("migrate-raf").unwrap_err();
-    insta::assert_snapshot!(error, @"unknown runbook `migrate-raf`, did you mean `migrate-raft`? (built in: migrate-raft, migrate-raft-fast, operator-migrate, restore-snapshot, reseed, migrate-vault, migrate-host, scale, join-host, migrate-raft-direct, restore-direct, migrate-seal, rotate-keys, upgrade, repair, restore-host, restore-over, schedule-backups; a file needs a path such as `./migrate-raf.yaml`)");
+    insta::assert_snapshot!(error, @"unknown runbook `migrate-raf`, did you mean `migrate-raft`? (built in: migrate-raft, migrate-raft-fast, operator-migrate, restore-snapshot, reseed, migrate-vault, migrate-host, scale, join-host, migrate-raft-direct, restore-direct, migrate-seal, rotate-keys, upgrade, restart, repair, restore-host, restore-over, schedule-backups; a file needs a path such as `./migrate-raf.yaml`)");
     assert!(matches!(
         Loaded::resolve("./missing.yaml"),
         Err(Error::Read { .. })

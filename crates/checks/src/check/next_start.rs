@@ -3,7 +3,33 @@
 use super::Findings;
 use crate::context::{Context, Keys, Request, Result};
 use baoctl_bao::Node;
+use baoctl_core::model::{Finding, fits_tag, parse_version, quote};
 use baoctl_platform::SealStage;
+
+/// Names a member whose restart would start another version. It fails for an older one.
+///
+/// `suggest` makes a hint of a command of baoctl.
+pub(super) fn compare_versions(
+    member: &str,
+    now: &str,
+    next: &str,
+    suggest: impl Fn(&str) -> String,
+) -> Option<Finding> {
+    if fits_tag(now, next) {
+        return None;
+    }
+    let numbers = parse_version(next.split('-').next()?);
+    let why = format!("{member} runs OpenBao {now}, and a restart would start {next}");
+    let id = "server-version";
+    Some(if numbers.len() > 1 && parse_version(now) > numbers {
+        let hint = format!("do not restart it: return the release to {now} first");
+        Finding::fail(id, why, hint)
+    } else if numbers.len() == 3 {
+        Finding::warn(id, why, suggest(&format!("upgrade --to {}", quote(next))))
+    } else {
+        Finding::warn(id, why, suggest("upgrade --to VERSION"))
+    })
+}
 
 /// Refuses a `seal` stanza that was added since the server started. Other checks would believe it.
 pub(super) async fn has_unloaded_seal(ctx: &Context, findings: &mut Findings) -> Result<bool> {
@@ -41,10 +67,27 @@ pub(super) async fn check(
     let change = request.change_at(SealStage::Done);
     let out = match request {
         Request::Keys(keys) => Some(keys.out.as_path()),
-        Request::Version(_) | Request::Seal(..) => None,
+        Request::Version(_) | Request::Seal(..) | Request::Restart => None,
     };
     let settings = ctx.platform.settings();
     let inspected = settings.inspect_next_start(&change, node, keys, out);
     findings.extend(inspected.await?);
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use baoctl_core::model::CheckStatus::{Fail, Warn};
+
+    #[test]
+    fn only_a_tag_that_names_an_older_version_fails() {
+        let status = |next| compare_versions("a", "2.7.2", next, str::to_owned).map(|it| it.status);
+        assert_eq!(
+            ["2.7.2", "2.7", "2.7.2-ubi9", "latest"].map(status),
+            [None; 4]
+        );
+        assert_eq!(["2.6.2", "2.7.1", "2.6"].map(status), [Some(Fail); 3]);
+        assert_eq!(["2.7.3", "2.10", "build1"].map(status), [Some(Warn); 3]);
+    }
 }

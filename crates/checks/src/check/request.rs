@@ -1,4 +1,4 @@
-//! Checks of a cluster on Raft that gets another version, another seal or other keys.
+//! Checks of a cluster on Raft that restarts, or gets another version, another seal or other keys.
 
 mod version;
 
@@ -104,7 +104,8 @@ pub(super) async fn check(
         return Ok(None);
     }
     let (settings, change) = (ctx.platform.settings(), request.change_at(SealStage::Done));
-    let inspected = settings.inspect_for(&change, change.version.is_none());
+    let writes_key = matches!(request, Request::Seal(..) | Request::Keys(_));
+    let inspected = settings.inspect_for(&change, writes_key);
     findings.extend(inspected.await?);
     let members = ctx.platform.members();
     let reached = reachable::check_cluster(ctx, &members, findings).await?;
@@ -117,7 +118,7 @@ pub(super) async fn check(
     let threshold = check_shares(ctx, &keys, status, leads, findings).await?;
     let needed: &[Needed] = match request {
         Request::Keys(_) => &TO_ROTATE[usize::from(status.recovery_seal)],
-        Request::Version(_) | Request::Seal(..) => &TO_ROLL,
+        Request::Version(_) | Request::Seal(..) | Request::Restart => &TO_ROLL,
     };
     if !check_token(ctx, findings, node, &keys, needed).await? {
         return Ok(None);
@@ -145,9 +146,13 @@ pub(super) async fn check(
             check_namespaces(&cluster, findings).await?;
         }
         Request::Keys(keys) => cluster.check_new_keys(keys, findings).await?,
+        Request::Restart => {
+            cluster.check_same_version(findings).await?;
+            check_namespaces(&cluster, findings).await?;
+        }
     }
     let before = settings.name_settings().await?;
-    if !matches!(request, Request::Keys(_)) {
+    if matches!(request, Request::Version(_) | Request::Seal(..)) {
         check_change(ctx, &before, findings).await?;
     }
     Box::pin(super::next_start::check(ctx, node, &keys, findings)).await?;
@@ -168,7 +173,7 @@ pub(super) async fn check(
     Ok(Some((source, checked)))
 }
 
-/// Checks the shares, and returns how many are needed. An upgrade needs no recovery keys.
+/// Checks the shares, and returns how many are needed. An upgrade or a restart needs no recovery keys.
 async fn check_shares(
     ctx: &Context,
     keys: &Keys,
@@ -182,7 +187,12 @@ async fn check_shares(
     } else {
         "unseal"
     };
-    if status.recovery_seal && matches!(ctx.inputs.request, Some(Request::Version(_))) {
+    if status.recovery_seal
+        && matches!(
+            ctx.inputs.request,
+            Some(Request::Version(_) | Request::Restart)
+        )
+    {
         findings.pass(id, "no recovery key is needed");
     } else if !leads && given > 0 {
         // A standby shows the numbers that it started with, also after a rotation.

@@ -174,7 +174,7 @@ pub(super) async fn check_cluster_keys(
         Ok(_) if ctx.has_action("make-keys") || ctx.has_action("add-seal") => {
             findings.warn(KEYS_SNAPSHOT, why, "this run ends that");
         }
-        Ok(_) if ["set-version", ADD_MEMBERS, JOIN_CLUSTER].iter().any(|it| ctx.has_action(it)) => {
+        Ok(_) if ["roll-members", ADD_MEMBERS, JOIN_CLUSTER].iter().any(|it| ctx.has_action(it)) => {
             findings.remedy = Some(Remedy::RotateKeys);
             findings.fail(KEYS_SNAPSHOT, why, cure);
         }

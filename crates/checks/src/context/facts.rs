@@ -14,7 +14,7 @@ use super::{
     Diagnosis, EndedToken, Error, FollowedSchedule, FormerImage, FormerShares, GivenUpFiles,
     LeaderGap, LeftBehind, MadeToken, NewShares, OverwritePlan, RecoveredIndex, RestartFindings,
     Result, RetiredShares, ReturnPoint, RolledMembers, ScheduleBranch, ScheduleTask, SilentMounts,
-    Timings, TriedChange, TriedSchedule, VerifiedKeys,
+    Timings, TriedChange, TriedSchedule, TriedSettings, VerifiedKeys,
 };
 use baoctl_bao::{AuditDevice, Mount};
 use baoctl_core::journal::State;
@@ -121,6 +121,7 @@ facts! {
     CheckedCluster: "checked-cluster" from "preflight",
     FormerImage: "former-image" from "try-change",
     TriedChange: "tried-change" from "try-change",
+    TriedSettings: "tried-settings" from "try-change",
     SilentMounts: "silent-mounts" from "roll-members",
     RestartFindings: "restart-findings" from "roll-members",
     LeaderGap: "leader-gap" from "roll-members",

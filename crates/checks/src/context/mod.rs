@@ -78,7 +78,7 @@ pub use repair::{
 pub use request::{
     Achievement, CheckedCluster, FormerImage, FormerShares, KeyRequest, LeaderGap, NewShares,
     Request, RestartFindings, RetiredShares, ReturnPoint, RolledMembers, SilentMounts, TriedChange,
-    VerifiedKeys, name_image,
+    TriedSettings, VerifiedKeys, name_image,
 };
 pub use run_context::{
     ADD_MEMBERS, API_LIMIT, CLUSTER_SNAPSHOT, CONVERTED_DIRECTORY, ChildNamespaces, Context,

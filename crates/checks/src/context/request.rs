@@ -1,4 +1,4 @@
-//! What the operator wants of a cluster on Raft: another version, another seal or other keys.
+//! What the operator wants of a cluster on Raft: another version, seal or keys, or a restart.
 
 use std::path::PathBuf;
 
@@ -20,6 +20,8 @@ pub enum Request {
     Seal(NewSeal, String),
     /// `baoctl rotate-keys`.
     Keys(KeyRequest),
+    /// `baoctl restart`.
+    Restart,
 }
 
 /// The new unseal or recovery keys that the operator wants.
@@ -40,7 +42,7 @@ impl Request {
         match self {
             Self::Version(version) => change.version = Some(version.clone()),
             Self::Seal(seal, _) => change.seal = Some((seal.clone(), stage)),
-            Self::Keys(_) => {}
+            Self::Keys(_) | Self::Restart => {}
         }
         change
     }
@@ -55,6 +57,7 @@ impl Request {
                 let secret = secret.map(|it| format!(" --seal-secret {it}"));
                 format!(" --seal {}{}", quote(named), secret.unwrap_or_default())
             }
+            Self::Restart => String::new(),
             Self::Keys(keys) => {
                 let (shares, threshold, out) = (keys.shares, keys.threshold, path(&keys.out));
                 let own = format!(" --shares {shares} --threshold {threshold} --out {out}");
@@ -105,6 +108,10 @@ impl Context {
 /// The warnings of the trial of a change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TriedChange(pub Vec<String>);
+
+/// The name of the servers' settings that the trial of a restart has started on.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TriedSettings(pub String);
 
 /// The step and the index of the last `roll-members` that found no member left.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -171,8 +178,8 @@ pub struct Achievement(pub String);
 impl Context {
     /// Returns the request of the run.
     pub fn request(&self) -> Result<&Request> {
-        let why = "this runbook needs the arguments of `baoctl upgrade`, `migrate-seal` or `rotate-keys`: use that \
-                   command, with --dry-run to check";
+        let why = "this runbook needs the arguments of `baoctl upgrade`, `restart`, `migrate-seal` or `rotate-keys`: \
+                   use that command, with --dry-run to check";
         self.inputs
             .request
             .as_ref()

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub use self::observe::FOLLOW_LIMIT;
 pub use self::set_back::is_set_back;
 use baoctl_bao::{RaftServer, SealStatus, VoterState};
-use baoctl_core::model::{StorageKind, parse_version, strip_scheme};
+use baoctl_core::model::{StorageKind, fits_tag, strip_scheme};
 use baoctl_platform::ReturnToRaft;
 use baoctl_storage::StoreLabel;
 
@@ -163,9 +163,7 @@ impl MemberSurvey {
     /// Returns the version that it runs, if a restart would start another.
     pub(crate) fn find_outgoing_version(&self) -> Option<&str> {
         let now = &self.status.as_ref()?.version;
-        // A tag may have fewer numbers than a version, or none.
-        let next = parse_version(self.next_version.split('-').next()?);
-        (!parse_version(now).starts_with(&next)).then_some(now)
+        (!fits_tag(now, &self.next_version)).then_some(now)
     }
 
     /// True if it is known to have no data on Raft, not even a damaged store.

@@ -83,7 +83,12 @@ impl Profile {
 
     /// True if it leaves the release as it is, so that Git needs nothing of it.
     pub const fn keeps_release(&self) -> bool {
-        matches!(self.command.kind, RunKind::Repair | RunKind::Overwrite)
+        matches!(self.command.kind, RunKind::Repair | RunKind::Overwrite) || self.keeps_state()
+    }
+
+    /// True if it leaves release, keys and stores as they are, so that it bars no earlier rollback.
+    pub const fn keeps_state(&self) -> bool {
+        matches!(self.command.kind, RunKind::Restart)
     }
 
     /// True if it may change members, so that it ends with a test of their keys and addresses.
@@ -108,6 +113,7 @@ impl Profile {
             RunKind::RotateKeys => Some("the old shares never become valid again"),
             RunKind::Restore => Some("a restore has no old storage to return to"),
             RunKind::Schedule => Some("`backup --schedule off` removes a schedule"),
+            RunKind::Restart => Some("a restart changes nothing that could be undone"),
             RunKind::Migrate
             | RunKind::Overwrite
             | RunKind::Vault
@@ -215,6 +221,8 @@ pub enum RunKind {
     RotateKeys,
     /// Gives a cluster a newer version.
     Upgrade,
+    /// Restarts the members of a cluster.
+    Restart,
     /// Repairs a broken member or a lost quorum.
     Repair,
     /// Restores a snapshot over a cluster that has data.
@@ -227,7 +235,7 @@ pub enum RunKind {
 
 impl RunKind {
     /// All operations. Each takes precedence over those after it, whose marker it may also have.
-    const BY_PRECEDENCE: [Self; 12] = [
+    const BY_PRECEDENCE: [Self; 13] = [
         Self::Schedule,
         Self::Overwrite,
         Self::Repair,
@@ -240,6 +248,7 @@ impl RunKind {
         Self::RotateKeys,
         Self::Upgrade,
         Self::Migrate,
+        Self::Restart,
     ];
 
     /// Returns the kind of action that each runbook of the operation has.
@@ -254,6 +263,7 @@ impl RunKind {
             Self::MigrateSeal => "add-seal",
             Self::RotateKeys => "make-keys",
             Self::Upgrade => "set-version",
+            Self::Restart => "roll-members",
             Self::Repair => EXAMINE_MEMBERS,
             Self::Overwrite => PLAN_OVERWRITE,
             Self::Schedule => "write-schedule",

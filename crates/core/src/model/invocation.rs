@@ -54,7 +54,7 @@ const fn row(
 }
 
 #[rustfmt::skip]
-const COMMANDS: [Syntax; 21] = [
+const COMMANDS: [Syntax; 22] = [
     row("check", "", KeysUse::Own, Reach::Hosts, false),
     row("watch", "", KeysUse::Own, Reach::OneHost, false),
     row("migrate-raft", "", KeysUse::Own, Reach::Hosts, true),
@@ -74,6 +74,7 @@ const COMMANDS: [Syntax; 21] = [
     row("migrate-seal", " --seal FILE", KeysUse::Own, Reach::Hosts, true),
     row("rotate-keys", " --shares N --threshold N --out FILE", KeysUse::Own, Reach::Hosts, true),
     row("upgrade", " --to VERSION", KeysUse::Own, Reach::Hosts, true),
+    row("restart", "", KeysUse::Own, Reach::Hosts, false),
     row("repair", "", KeysUse::Own, Reach::Hosts, false),
     row("backup", "", KeysUse::Own, Reach::Hosts, false),
 ];

@@ -23,4 +23,6 @@ pub use run::{
     StepStatus,
 };
 pub use shell::{kubectl, quote};
-pub use target::{StorageKind, Target, is_same_series, parse_version, read_version, without_build};
+pub use target::{
+    StorageKind, Target, fits_tag, is_same_series, parse_version, read_version, without_build,
+};

@@ -93,6 +93,12 @@ pub fn parse_version(version: &str) -> Vec<u64> {
         .collect()
 }
 
+/// True if a tag may stand for this version. It may have fewer numbers, or none.
+pub fn fits_tag(version: &str, tag: &str) -> bool {
+    let numbers = parse_version(tag.split('-').next().unwrap_or_default());
+    parse_version(version).starts_with(&numbers)
+}
+
 /// True if two versions differ at most in their patch, so that each reads the data of the other.
 pub fn is_same_series(one: &str, other: &str) -> bool {
     let [one, other] = [one, other].map(|it| parse_version(it).into_iter().take(2));

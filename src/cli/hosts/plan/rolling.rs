@@ -1,4 +1,4 @@
-//! `upgrade` and `migrate-seal` on several machines: in rounds, and in each the leader last.
+//! `upgrade`, `restart` and `migrate-seal` on several machines: in rounds, and in each the leader last.
 
 use super::{Flow, Next, Planner, Run, Status, Verb};
 use baoctl_core::model::{Syntax, UNTIL_ACTION};

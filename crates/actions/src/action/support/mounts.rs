@@ -34,7 +34,7 @@ pub async fn ask_mounts(ctx: &Context, version: &str) -> Result<Option<MountAnsw
 pub async fn describe_own_seals(ctx: &Context) -> Vec<String> {
     if !matches!(
         ctx.inputs.request,
-        Some(Request::Version(_) | Request::Seal(..))
+        Some(Request::Version(_) | Request::Seal(..) | Request::Restart)
     ) {
         return Vec::new();
     }

@@ -11,7 +11,7 @@ pub(crate) fn find_pruned_revision(ctx: &Context) -> Option<(&dyn RollbackKeeper
         .rollback_keeper()
         .filter(|it| it.prunes_revisions())?;
     let revision = match ctx.inputs.request {
-        Some(Request::Keys(_)) => return None,
+        Some(Request::Keys(_) | Request::Restart) => return None,
         Some(_) => ctx.find::<CheckedCluster>()?.settings,
         // A restore that has ended has no rollback.
         None if ctx.origin() == DataOrigin::Snapshot => return None,

@@ -16,7 +16,7 @@ use baoctl_platform::{SealStage, ServerChange};
 pub async fn is_needed(ctx: &Context, loses_writes: bool) -> bool {
     let is_first = match &ctx.inputs.request {
         None => return needs_seal_test(ctx).await,
-        Some(Request::Keys(_)) => false,
+        Some(Request::Keys(_) | Request::Restart) => false,
         Some(Request::Version(_)) => {
             loses_writes && ctx.auto_seal().is_some() && ctx.state.lost_writes().is_none()
         }

@@ -54,6 +54,15 @@ pub async fn apply_change(ctx: &Context, change: &ServerChange, armed: &Armed) -
     Ok(settings.apply_change(&before, change, meter, armed).await?)
 }
 
+/// Returns the name of the settings that a restart would load; `None` in a run that changes them.
+pub async fn name_given_settings(ctx: &Context) -> Result<Option<TriedSettings>> {
+    if *ctx.request()? != Request::Restart {
+        return Ok(None);
+    }
+    let name = ctx.platform.settings().name_settings().await?;
+    Ok(Some(TriedSettings(name)))
+}
+
 /// Returns the type of the seal that the data has.
 ///
 /// Only a leader knows it: a standby shows the seal that it started with. A leader that still has

@@ -8,13 +8,14 @@ use itertools::Itertools;
 use super::snapshots::UNCHECKED;
 use super::{HealthCheck, NextStep, STORE_ENTRIES};
 use crate::check::Findings;
+use crate::check::next_start::compare_versions;
 use crate::check::reachable::NO_LEADER;
 use crate::context::{
     Cure, Fault, Keys, MemberSurvey, Problem, ProcessState, RaftLog, Result, Situation, Survey,
     UNSEALED_TWICE, diagnose,
 };
 use baoctl_bao::{SealStatus, VoterState};
-use baoctl_core::model::{CheckStatus, Finding, counted, parse_version, quote};
+use baoctl_core::model::{CheckStatus, Finding, counted};
 use baoctl_platform::describe_unseal;
 
 /// Autopilot's default of `max_trailing_logs`. An operator may have raised it.
@@ -143,19 +144,10 @@ impl HealthCheck<'_> {
             .members
             .iter()
             .filter(|it| members.serves(it));
-        if let Some((it, now)) = running.find_map(|it| Some((it, it.find_outgoing_version()?))) {
-            let (member, wanted) = (&it.member, &it.next_version);
-            let numbers = parse_version(wanted.split('-').next().unwrap_or_default());
-            let why = format!("{member} runs OpenBao {now}, and a restart would start {wanted}");
-            let hint = if parse_version(now) >= numbers {
-                format!("do not restart it: return the release to {now} first")
-            } else if numbers.len() == 3 {
-                self.suggest(&format!("upgrade --to {}", quote(wanted)))
-            } else {
-                self.suggest("upgrade --to VERSION")
-            };
-            found.warn("server-version", why, hint);
-        }
+        found.extend(Vec::from_iter(running.find_map(|it| {
+            let (now, suggest) = (&it.status.as_ref()?.version, |it: &str| self.suggest(it));
+            compare_versions(&it.member, now, &it.next_version, suggest)
+        })));
         Ok(())
     }
 

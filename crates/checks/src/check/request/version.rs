@@ -1,8 +1,9 @@
-//! Checks of the version that a cluster on Raft is upgraded to.
+//! Checks of the version that the members of a cluster on Raft start next.
 
 use super::{Cluster, check_namespaces};
 use crate::check::Findings;
 use crate::check::engines::check_upgraded_engines;
+use crate::check::next_start::compare_versions;
 use crate::check::seal::check_plugin_at;
 use crate::context::Result;
 use baoctl_core::model::parse_version;
@@ -53,6 +54,22 @@ impl Cluster<'_> {
         check_plugin_at(self.release, seal, wanted, findings);
         let namespaces = check_namespaces(self, findings).await?;
         check_upgraded_engines(self.node, self.token, wanted, namespaces, findings).await
+    }
+
+    /// Refuses a restart that would start another version: only an upgrade has a way back.
+    pub(super) async fn check_same_version(&self, findings: &mut Findings) -> Result<()> {
+        let next = &self.release.version;
+        for member in self.ctx.platform.members() {
+            let now = self.ctx.node(&member)?.seal_status().await?.version;
+            let upgrade = |words: &str| format!("`baoctl {words}`");
+            if let Some(found) = compare_versions(&member, &now, next, upgrade) {
+                findings.fail(&found.id, found.message, found.hint);
+                return Ok(());
+            }
+        }
+        let found = format!("OpenBao {} runs, and would start", self.status.version);
+        findings.pass("server-version", found);
+        Ok(())
     }
 
     /// Warns of a leader whose followers on other machines have the old version.

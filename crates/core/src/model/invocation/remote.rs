@@ -128,7 +128,7 @@ impl RemoteCaller {
                 flags.retain(|it| is_shared(it) || CONSENTS.contains(&&*it[0]));
             }
             // Other machines may have no run to resume yet.
-            ("resume", "upgrade" | "migrate-seal" | "repair" | "backup")
+            ("resume", "upgrade" | "restart" | "migrate-seal" | "repair" | "backup")
                 if flags.iter().all(is_shared) =>
             {
                 start.clone_from(&self.typed);

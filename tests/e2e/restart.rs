@@ -1,0 +1,57 @@
+//! A deployment changes the values, and no pod: the chart's strategy is `OnDelete`.
+
+use crate::client::Client;
+use crate::cluster::cluster;
+use crate::figures::Figures;
+use crate::release::{Kind, PLAIN, Release};
+use crate::rolling::{await_serving, run};
+
+/// Deploys the values of three voters with one more line of configuration.
+fn deploy(release: &Release, line: &str) {
+    let values = std::fs::read_to_string(cluster().values("ha-raft")).unwrap();
+    let values = values.replace("ui = true\n", &format!("ui = true\n        {line}\n"));
+    let file = release.directory.path().join("values.yaml");
+    std::fs::write(&file, values).unwrap();
+    let (chart, file) = (cluster().chart.to_str().unwrap(), file.to_str().unwrap());
+    let upgrade = ["upgrade", "openbao", chart, "--reuse-values", "-f", file];
+    cluster().helm(&[&upgrade[..], &["-n", &release.namespace]].concat());
+}
+
+fn list_pods(release: &Release) -> [String; 3] {
+    let uid = |it: String| release.kubectl(&["get", "pod", &it, "-ojsonpath={.metadata.uid}"]);
+    release.members().map(uid)
+}
+
+pub fn restart_loads_new_values_and_refuses_bad_ones() -> Figures {
+    let kind = Kind {
+        overlays: &["ha-raft"],
+        ..PLAIN
+    };
+    let release = Release::install("restart", kind);
+    await_serving(&release);
+    let (before, client) = (list_pods(&release), Client::start(&release));
+
+    deploy(&release, r#"max_lease_ttl = "48h""#);
+    let said = release.run(&release.with_consent(&["restart"])).expect(1);
+    let cause = "cannot have DefaultLeaseTTL larger";
+    assert!(said.text.contains(cause), "{}", said.text);
+    assert_eq!(list_pods(&release), before);
+
+    // A deployment between the trial and the restarts is tried too.
+    deploy(&release, "");
+    run(&release, &["resume", "--until=trial"]);
+    deploy(&release, r#"default_lease_ttl = "1h""#);
+    let said = release.run(&release.with_consent(&["resume"])).expect(0);
+    assert!(said.text.contains("trying it again"), "{}", said.text);
+    let client = Some(client.end());
+    assert!(list_pods(&release).iter().all(|it| !before.contains(it)));
+    let tuned = release
+        .api(&release.member(0))
+        .get("sys/mounts/secret/tune");
+    assert_eq!(tuned.1["data"]["default_lease_ttl"], 3600);
+    release.verify();
+    Figures {
+        client,
+        ..Figures::default()
+    }
+}
