@@ -39,7 +39,7 @@ pub fn restart_loads_new_values_and_refuses_bad_ones() -> Figures {
 
     // A deployment between the trial and the restarts is tried too.
     deploy(&release, "");
-    run(&release, &["resume", "--until=trial"]);
+    run(&release, &["restart", "--until=trial"]);
     deploy(&release, r#"default_lease_ttl = "1h""#);
     let said = release.run(&release.with_consent(&["resume"])).expect(0);
     assert!(said.text.contains("trying it again"), "{}", said.text);

@@ -1,7 +1,7 @@
 //! The static program of the packages, where `nsswitch.conf` lists a module of systemd.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::machine::{BAOCTL, Container, assert_ends, run};
 
@@ -9,22 +9,30 @@ const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
 /// Links the program as `make dist` does, but from the library of the tests: that takes seconds.
 fn link_statically(program: &str) {
-    let built = Path::new(BAOCTL).with_file_name("deps");
-    let files = fs::read_dir(&built).unwrap().map(|it| it.unwrap().path());
-    let library = files
+    let list = |it: PathBuf| fs::read_dir(it).unwrap().map(|it| it.unwrap().path());
+    // Cargo keeps each build of a package in `build/PACKAGE/HASH/out`.
+    let builds = list(Path::new(BAOCTL).with_file_name("build")).flat_map(list);
+    let outputs = Vec::from_iter(builds.map(|it| it.join("out")).filter(|it| it.is_dir()));
+    let library = (outputs.iter().cloned().flat_map(list))
         .filter(|it| it.extension().is_some_and(|it| it == "rlib"))
-        .filter(|it| it.to_str().unwrap().contains("/deps/libbaoctl-"))
+        .filter(|it| it.to_str().unwrap().contains("/out/libbaoctl-"))
         .max_by_key(|it| it.metadata().unwrap().modified().unwrap());
-    run(&[
+    let mut words = vec![
+        format!("--extern=baoctl={}", library.unwrap().display()),
+        format!("{ROOT}/src/main.rs"),
+        format!("-o{program}"),
+    ];
+    let search = |it: &PathBuf| format!("-Ldependency={}", it.display());
+    words.extend(outputs.iter().map(search));
+    let rustc = [
         "rustc",
         "--edition=2024",
         "-Ctarget-feature=+crt-static",
         "-Cstrip=symbols",
-        &format!("--extern=baoctl={}", library.unwrap().display()),
-        &format!("-Ldependency={}", built.display()),
-        &format!("{ROOT}/src/main.rs"),
-        &format!("-o{program}"),
-    ]);
+    ];
+    run(&Vec::from_iter(
+        rustc.into_iter().chain(words.iter().map(String::as_str)),
+    ));
 }
 
 /// Installs the package and the module. Only that module knows names below `localhost`.

@@ -107,7 +107,7 @@ fn restart_with_a_new_line(host: &Container) {
     baoctl(host, "restart", 1, &["cannot have DefaultLeaseTTL larger"]);
     assert_eq!(host.shell(process), before);
     host.shell(&format!("echo 'default_lease_ttl = \"24h\"' >>{file}"));
-    baoctl(host, "resume", 0, &["clients waited for each restart"]);
+    baoctl(host, "restart", 0, &["clients waited for each restart"]);
     assert_ne!(host.shell(process), before);
     assert_status(host, "type", "static");
 }
