@@ -3,9 +3,6 @@
 import threading
 import time
 from collections.abc import Callable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 # Seconds for what takes a few on an idle machine. Only a violation waits that long.
 PATIENCE = 120.0
@@ -43,7 +40,7 @@ def pause(seconds: float) -> None:
         raise Stopped
 
 
-def retry(attempt: Callable[[], T], seconds: float = PATIENCE) -> T:
+def retry[T](attempt: Callable[[], T], seconds: float = PATIENCE) -> T:
     """Repeats an attempt while it raises `NotYet`, and raises the last one after that time."""
     deadline = time.monotonic() + seconds
     while True:
@@ -55,7 +52,7 @@ def retry(attempt: Callable[[], T], seconds: float = PATIENCE) -> T:
         pause(0.25)
 
 
-def require(kind: str, attempt: Callable[[], T]) -> T:
+def require[T](kind: str, attempt: Callable[[], T]) -> T:
     """Repeats an attempt that has to succeed in the end."""
     try:
         return retry(attempt)
