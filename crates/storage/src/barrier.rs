@@ -14,9 +14,9 @@ pub mod offline;
 
 use std::collections::BTreeMap;
 
+use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use aws_lc_rs::rand::{SystemRandom, generate};
 use prost::Message;
-use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
-use ring::rand::{SystemRandom, generate};
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use thiserror::Error;
@@ -209,7 +209,7 @@ fn decrypt(key: &[u8], sealed: &[u8], bound_to: &[u8], entry: &str) -> Result<Se
 
 #[cfg(test)]
 mod tests {
-    use ring::aead::MAX_TAG_LEN;
+    use aws_lc_rs::aead::MAX_TAG_LEN;
 
     use super::super::shamir::split_secret;
     use super::*;

@@ -9,7 +9,7 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::Path;
 
-use ring::digest::SHA256;
+use aws_lc_rs::digest::SHA256;
 
 use super::error::{Result, StorageError};
 use super::key_index::KeyIndex;
@@ -30,7 +30,7 @@ impl Digest {
     pub fn of(content: &[u8]) -> Self {
         // Unlike `sha2`, this has fast code for processors without SHA instructions too.
         let mut sha256 = [0; 32];
-        sha256.copy_from_slice(ring::digest::digest(&SHA256, content).as_ref());
+        sha256.copy_from_slice(aws_lc_rs::digest::digest(&SHA256, content).as_ref());
         let bytes = content.len() as u64;
         Self { bytes, sha256 }
     }

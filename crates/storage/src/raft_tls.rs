@@ -7,10 +7,10 @@
 use std::io::Write;
 use std::time::Duration;
 
+use aws_lc_rs::rand::{SecureRandom, SystemRandom};
 use crypto_bigint::U576;
 use jiff::Timestamp;
 use p521::ecdsa::{DerSignature, SigningKey};
-use ring::rand::{SecureRandom, SystemRandom};
 use uuid::Uuid;
 use x509_cert::builder::profile::BuilderProfile;
 use x509_cert::builder::{self, Builder, CertificateBuilder};

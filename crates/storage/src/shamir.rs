@@ -1,7 +1,7 @@
 //! Shamir's secret sharing over the field of AES, as OpenBao's package `shamir` does it.
 
+use aws_lc_rs::rand::{SecureRandom as _, SystemRandom};
 use itertools::Itertools;
-use ring::rand::{SecureRandom as _, SystemRandom};
 use zeroize::Zeroizing;
 
 /// Bytes that are wiped from memory.

@@ -5,10 +5,11 @@
 
 use std::io::{self, BufRead, Write};
 
-use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
-use ring::agreement::{EphemeralPrivateKey, UnparsedPublicKey, X25519, agree_ephemeral};
-use ring::hkdf::{HKDF_SHA256, Salt};
-use ring::rand::SystemRandom;
+use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
+use aws_lc_rs::agreement::{EphemeralPrivateKey, UnparsedPublicKey, X25519, agree_ephemeral};
+use aws_lc_rs::error::Unspecified;
+use aws_lc_rs::hkdf::{HKDF_SHA256, Salt};
+use aws_lc_rs::rand::SystemRandom;
 use zeroize::Zeroizing;
 
 /// The longest line: keys of 1 MiB in hex, with room to spare.
@@ -58,8 +59,8 @@ fn agree(own: EphemeralPrivateKey, other: &[u8], both: [&[u8]; 2]) -> io::Result
         let expanded = extracted.expand(&both, &CHACHA20_POLY1305);
         expanded.map(|it| LessSafeKey::new(UnboundKey::from(it)))
     };
-    let agreed = agree_ephemeral(own, &UnparsedPublicKey::new(&X25519, other), derive);
-    agreed.flatten().map_err(describe_failure)
+    let other = UnparsedPublicKey::new(&X25519, other);
+    agree_ephemeral(own, other, Unspecified, derive).map_err(describe_failure)
 }
 
 /// Each key encrypts a single message.
@@ -67,7 +68,7 @@ fn only_nonce() -> Nonce {
     Nonce::assume_unique_for_key([0; 12])
 }
 
-fn describe_failure(_: ring::error::Unspecified) -> io::Error {
+fn describe_failure(_: Unspecified) -> io::Error {
     io::Error::other("the encrypted transfer is damaged")
 }
 

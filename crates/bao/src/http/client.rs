@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use reqwest::{Client, Method};
+use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use secrecy::SecretString;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -55,12 +56,12 @@ pub fn install_crypto() {
     let _ = create_provider().install_default();
 }
 
-#[expect(
-    deprecated,
-    reason = "it lacks post-quantum key exchange; `ring` also opens the barrier"
-)]
-pub(super) fn create_provider() -> rustls::crypto::CryptoProvider {
-    rustls::crypto::ring::default_provider()
+/// Offers each key exchange, since a listener may accept only one (`tls_key_exchange_preferences`).
+pub(super) fn create_provider() -> CryptoProvider {
+    CryptoProvider {
+        kx_groups: aws_lc_rs::ALL_KX_GROUPS.to_vec(),
+        ..aws_lc_rs::default_provider()
+    }
 }
 
 /// How to connect to a node, besides its address.

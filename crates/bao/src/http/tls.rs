@@ -43,7 +43,7 @@ pub(super) const fn describe_cure(failure: &rustls::Error) -> &'static str {
             "its listener speaks no TLS: restart the server, if its configuration has TLS by now"
         }
         _ => {
-            "give its listener an RSA, P-256, P-384 or Ed25519 certificate, and a key exchange that is not only post-quantum"
+            "let its listener accept TLS 1.2 or 1.3, with OpenBao's default ciphers and key exchanges"
         }
     }
 }

@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 use std::io::Read as _;
 
+use aws_lc_rs::hmac;
 use flate2::read::GzDecoder;
-use ring::hmac;
 use secrecy::{ExposeSecret, SecretString};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;

@@ -3,7 +3,7 @@
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::{fmt, io, thread};
 
-use ring::digest::{Context, Digest, SHA256};
+use aws_lc_rs::digest::{Context, Digest, SHA256};
 
 /// The bytes that the other thread gets at once. A shorter stream needs no thread.
 const PIECE: usize = 1 << 17;
@@ -40,7 +40,7 @@ impl StreamHasher {
     /// Returns the digest in hex. Fails only if the system has started no thread.
     pub fn finish(self) -> io::Result<String> {
         let Some(thread) = self.thread else {
-            return Ok(hex::encode(ring::digest::digest(&SHA256, &self.piece)));
+            return Ok(hex::encode(aws_lc_rs::digest::digest(&SHA256, &self.piece)));
         };
         let (answer, digest) = sync_channel(1);
         drop(thread.send((self.piece, Some(answer))));
