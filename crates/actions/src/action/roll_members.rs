@@ -232,14 +232,12 @@ impl Action for RollMembers {
                 opened => opened?,
             }
         }
-        Ok(match failures.first() {
-            Some(why) => Remark::task(format!(
+        if let Some(why) = failures.first() {
+            return Ok(Remark::task(format!(
                 "correct the configuration, then run `baoctl repair`: {why}"
-            )),
-            None => {
-                await_spokesman(ctx).await?;
-                "each member runs, and is unsealed".into()
-            }
-        })
+            )));
+        }
+        await_spokesman(ctx).await?;
+        Ok("each member runs, and is unsealed".into())
     }
 }
