@@ -56,7 +56,7 @@ impl Cluster<'_> {
         check_upgraded_engines(self.node, self.token, wanted, namespaces, findings).await
     }
 
-    /// Refuses a restart that would start another version: only an upgrade has a way back.
+    /// Refuses a restart that would start another version: only an upgrade has a rollback.
     pub(super) async fn check_same_version(&self, findings: &mut Findings) -> Result<()> {
         let next = &self.release.version;
         for member in self.ctx.platform.members() {
