@@ -235,7 +235,8 @@ pub(crate) fn check_command(
             if rolling_back { "rollback" } else { "resume" },
         ),
         (RunCommand::CleanUp { grace, dry_run }, Some(ended)) => {
-            if *dry_run || jiff::Timestamp::now().duration_since(ended) >= *grace {
+            if *dry_run || grace.is_zero() || jiff::Timestamp::now().duration_since(ended) >= *grace
+            {
                 return Ok(());
             }
             let kept = if rolling_back {

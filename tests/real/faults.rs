@@ -161,6 +161,37 @@ fn disk_that_is_full_stops_the_migration_before_the_outage() {
     assert_serves(&target);
 }
 
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+fn disk_that_is_full_in_the_outage_lets_a_rollback_serve_the_source() {
+    let target = TestTarget::with_source(&["--entries", "50"]);
+    let output = with_mounts(
+        &target,
+        r#"
+        mkdir -p "$WORK/run" && mount -t tmpfs -o size=100m tmpfs "$WORK/run"
+        consent="--work-dir $WORK --yes --confirm-outage local"
+        "$BAOCTL" migrate-raft --platform local --voters 1 $consent --until init || echo "exit code $?"
+        head -c 200000000 /dev/zero > "$WORK/run/filler" 2>/dev/null || true
+        "$BAOCTL" rollback $consent
+        "#,
+    );
+    output.expect_code(0).expect_words(&["exit code 9"]);
+    assert_serves(&target);
+}
+
+#[test]
+fn journal_that_vanishes_during_the_run_is_written_again() {
+    let target = TestTarget::with_source(&["--entries", "50"]);
+    let route = ["--runbook=migrate-raft-direct", "--voters=1"];
+    let mut running = target.start(&[&MIGRATE[..], &route].concat());
+    running.until_step("migrate");
+    std::fs::remove_file(target.journal()).unwrap();
+    assert_eq!(running.end(), 0);
+    let rollback = [&crate::target::ROLLBACK[..], &["--lose-writes"]].concat();
+    target.run(&rollback).expect_code(0);
+    assert_serves(&target);
+}
+
 /// The volume fills up after the checks, which have found enough space on it.
 ///
 /// Without root, `mount` would repeat an owner that the namespace does not know.

@@ -47,8 +47,8 @@ pub enum Error {
         /// The writing process, where it is known.
         holder: Option<Holder>,
     },
-    /// The file was removed or replaced while it was being opened.
-    #[error("the journal {} was replaced while it was being opened; try again", .0.display())]
+    /// Another file has taken its place.
+    #[error("the journal {} was replaced while it was open; try again", .0.display())]
     Replaced(PathBuf),
     /// A line was changed after it was written.
     #[error(

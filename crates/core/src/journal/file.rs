@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions, Permissions};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::{FileExt, PermissionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -11,13 +11,16 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::error::{Error, Result};
-use super::line;
 use super::lock::Lock;
 use super::record::{ActionId, Header, Record};
 use super::scan::{Tail, scan, scan_run};
 use super::state::State;
+use super::{clock, line};
 use crate::files::{self, file_error};
 use crate::journal::Armed;
+
+/// Bytes that the disk keeps free for further records: enough for a rollback after it has filled up.
+const RESERVE: usize = 256 << 10;
 
 /// A journal that is open for writing, which holds its lock.
 #[derive(Debug)]
@@ -28,9 +31,11 @@ pub struct Journal {
     crc: u32,
     /// Bytes of whole records.
     length: usize,
+    /// The length up to which this process has reserved room.
+    reserved: usize,
     poisoned: Option<String>,
     // The last field, so that it is dropped last.
-    _lock: Lock,
+    lock: Lock,
 }
 
 impl Journal {
@@ -101,7 +106,7 @@ impl Journal {
         }
         let unwritable = |why| Error::Unwritable { path: path(), why };
         let seq = self.state.records() + 1;
-        let bytes = line::encode(seq, line::now(), &record, run_facts, self.crc)
+        let bytes = line::encode(seq, clock::now(), &record, run_facts, self.crc)
             .map_err(|error| unwritable(error.to_string()))?;
         drop(record);
         // The state adds what will be read back, so that a live run and its replay cannot differ.
@@ -113,6 +118,8 @@ impl Journal {
             line: seq,
             source,
         })?;
+        self.write_again_if_removed()?;
+        self.reserve_room(self.length + bytes.len());
         let saved = self.file.write_all(&bytes);
         if let Err(error) = saved.and_then(|()| self.file.sync_data()) {
             self.poisoned = Some(error.to_string());
@@ -207,14 +214,51 @@ impl Journal {
         &self.path
     }
 
+    /// Gives the records their file again if that was removed, perhaps with its directory.
+    fn write_again_if_removed(&mut self) -> Result<()> {
+        let path = self.path.clone();
+        if self
+            .file
+            .metadata()
+            .map_err(file_error("check", &path))?
+            .nlink()
+            > 0
+        {
+            return Ok(());
+        } else if path.exists() {
+            return Err(Error::Replaced(path));
+        }
+        files::create_run_directory(files::directory_of(&path))?;
+        files::write_private(&path, &self.lines(0)?)?;
+        *self = Self::open(&path)?;
+        // The old lock has taken the note with it.
+        self.lock.write_note();
+        Ok(())
+    }
+
+    /// Lets the file system allocate blocks beyond this length. Not each one can, and none has to.
+    fn reserve_room(&mut self, length: usize) {
+        if length + RESERVE > self.reserved {
+            self.reserved = length + 2 * RESERVE;
+            #[cfg(target_os = "linux")]
+            let _ = rustix::fs::fallocate(
+                &self.file,
+                rustix::fs::FallocateFlags::KEEP_SIZE,
+                0,
+                self.reserved as u64,
+            );
+        }
+    }
+
     fn lock(path: &Path, file: File) -> Result<Self> {
         Ok(Self {
-            _lock: Lock::take(&file, path)?,
+            lock: Lock::take(&file, path)?,
             file,
             path: path.to_owned(),
             state: Arc::default(),
             crc: 0,
             length: 0,
+            reserved: 0,
             poisoned: None,
         })
     }

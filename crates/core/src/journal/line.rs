@@ -64,12 +64,6 @@ struct DecodedLine {
     _crc: String,
 }
 
-/// The current time in whole milliseconds, as in the journal.
-pub(super) fn now() -> Timestamp {
-    let now = Timestamp::now();
-    Timestamp::from_millisecond(now.as_millisecond()).unwrap_or(now)
-}
-
 /// Encodes a record as a line with its line end. `before` is the checksum of the previous line, or
 /// 0.
 pub(super) fn encode(

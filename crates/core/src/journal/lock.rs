@@ -1,10 +1,10 @@
 //! The lock on a journal's file, and the note beside it that names the holder.
 
+use std::fmt;
 use std::fs::{File, TryLockError};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use std::{fmt, io};
 
 use itertools::Itertools;
 use jiff::Timestamp;
@@ -58,7 +58,7 @@ impl Holder {
             pid: std::process::id(),
             host: host(),
             user: user(),
-            since: super::line::now(),
+            since: super::clock::now(),
             command: words.map(|it| it.display().to_string()).join(" "),
         }
     }
@@ -129,9 +129,17 @@ impl Lock {
             return Err(Error::Replaced(path.to_owned()));
         }
         let note = note(path);
-        let holder = serde_json::to_vec(&Holder::this_process()).map_err(io::Error::from);
-        write_private(&note, &holder.map_err(file_error("write", &note))?)?;
-        Ok(Self { file, note })
+        let lock = Self { file, note };
+        lock.write_note();
+        Ok(lock)
+    }
+
+    /// Names this process as the holder. A rollback must start on a full disk too, without that.
+    pub(super) fn write_note(&self) {
+        let holder = serde_json::json!(Holder::this_process()).to_string();
+        if write_private(&self.note, holder.as_bytes()).is_err() {
+            let _ = std::fs::remove_file(&self.note);
+        }
     }
 }
 

@@ -5,6 +5,7 @@
 //! `docs/journal-format.md` describes the file.
 
 mod armed;
+mod clock;
 mod copy;
 mod error;
 mod file;

@@ -67,3 +67,31 @@ fn unreadable_record_is_not_written() {
         .append(result(1.0, ActionStatus::AlreadyDone))
         .unwrap();
 }
+
+#[test]
+fn journal_that_is_removed_with_its_directory_is_written_again() {
+    let directory = tempfile::tempdir().unwrap();
+    let (run, path) = ["run", "run/j"].map(|it| directory.path().join(it)).into();
+    std::fs::create_dir(&run).unwrap();
+    let mut journal = Journal::create(&path, header()).unwrap();
+    std::fs::remove_dir_all(&run).unwrap();
+    journal.append(Record::Finished).unwrap();
+    assert_eq!(&read(&path).unwrap(), journal.state());
+    let Err(Error::Locked { holder, .. }) = Journal::open(&path) else {
+        panic!("it is not locked");
+    };
+    assert!(holder.is_some());
+}
+
+#[test]
+fn file_that_has_replaced_a_journal_stays() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("j");
+    let mut journal = Journal::create(&path, header()).unwrap();
+    files::write_private(&path, b"other").unwrap();
+    assert!(matches!(
+        journal.append(Record::Finished),
+        Err(Error::Replaced(_))
+    ));
+    assert_eq!(std::fs::read(&path).unwrap(), b"other");
+}

@@ -362,7 +362,7 @@ impl State {
     /// The length of the outage up to now, while it lasts.
     pub fn ongoing_outage(&self) -> Option<Duration> {
         let since = self.outage_started_at().filter(|_| self.is_in_outage())?;
-        Duration::try_from(Timestamp::now().duration_since(since)).ok()
+        Duration::try_from(super::clock::now().duration_since(since)).ok()
     }
 
     /// The longest outage that the operator agreed to.
