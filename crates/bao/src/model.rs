@@ -175,7 +175,7 @@ impl RaftServer {
 }
 
 /// One server of `GET sys/storage/raft/autopilot/state`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VoterState {
     /// The Raft node id.
     pub id: String,
@@ -186,4 +186,14 @@ pub struct VoterState {
     /// The last Raft index that it is known to have.
     #[serde(default)]
     pub last_index: u64,
+    /// `non-voter` for one that was demoted, or has joined as such.
+    #[serde(default)]
+    pub node_type: String,
+}
+
+impl VoterState {
+    /// True if autopilot never promotes it.
+    pub fn is_meant_not_to_vote(&self) -> bool {
+        self.node_type == "non-voter"
+    }
 }

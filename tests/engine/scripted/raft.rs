@@ -324,8 +324,8 @@ impl World {
         let state = |peer: &String| VoterState {
             id: peer.clone(),
             healthy: live.contains(peer),
-            status: String::new(),
             last_index: 1,
+            ..VoterState::default()
         };
         let group = &self.groups[&id];
         let peers = group.peers.keys().chain(group.removed.keys());

@@ -290,3 +290,33 @@ fn full_peer_that_only_the_log_has_removed_counts_for_no_majority() {
     run(&target, &["repair"]).expect_code(0);
     assert_healthy(&target);
 }
+
+#[test]
+fn full_member_that_is_meant_not_to_vote_is_named_and_not_awaited() {
+    let target = cluster("3");
+    let demoted = follower(&target);
+    let peer = json!({"server_id": demoted});
+    call(&target, "POST", "sys/storage/raft/demote", &peer);
+    let promote = format!("bao operator raft promote {demoted}");
+    crate::target::soon("the demotion", || {
+        target.run(&["check"]).out.contains("2 of 2 voters healthy")
+    });
+    target
+        .run(&["check"])
+        .expect_code(0)
+        .expect_words(&[&promote]);
+    run(&target, &["restart"])
+        .expect_code(5)
+        .expect_words(&[&promote]);
+    run(&target, &["repair"]).expect_code(0);
+
+    let leader = target.leader();
+    let is_other = |it: &String| *it != demoted && *it != leader;
+    let lost = members(&target).into_iter().find(is_other).unwrap();
+    damage(&target, &lost);
+    run(&target, &["repair"])
+        .expect_code(0)
+        .expect_words(&["healthy voters: 2 of 3 peers"]);
+    assert_each(&target, |_| true);
+    run(&target, &["cleanup", "--all", "--grace=0s"]).expect_code(0);
+}

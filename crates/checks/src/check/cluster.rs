@@ -16,7 +16,7 @@ use crate::context::{
 };
 use baoctl_bao::{Node, SealStatus};
 use baoctl_core::files::remove_file;
-use baoctl_core::model::{StorageKind, counted};
+use baoctl_core::model::{StorageKind, counted, quote};
 use baoctl_platform::RaftSwitch;
 
 /// How to remove members, which no run does.
@@ -138,7 +138,8 @@ pub(super) async fn check_voters(
     let (id, restarts) = ("raft-voters", ctx.inputs.request.is_some());
     let peers = node.raft_configuration(token).await?.servers;
     let (all, voters) = (peers.len(), peers.iter().filter(|it| it.voter).count());
-    let down = observe_member_health(ctx, node, token, &[]).await?.down;
+    let health = observe_member_health(ctx, node, token, &[]).await?;
+    let down = health.down;
     let are_members = all == members.len() && all == replicas as usize;
     // Each machine has a run of its own.
     let is_one_of_several = restarts && ctx.platform.stops_sealed_source();
@@ -166,6 +167,12 @@ pub(super) async fn check_voters(
         findings.remedy = Some(Remedy::Repair);
         let hint = "start and unseal it, or run `baoctl repair`: this run could end the majority";
         findings.fail(id, format!("not healthy: {}", down.join(", ")), hint);
+    } else if let Some(name) = health.non_voters.first() {
+        let hint = format!(
+            "this run needs its vote: `bao operator raft promote {}`",
+            quote(name)
+        );
+        findings.fail(id, format!("{name} is meant not to vote"), hint);
     } else if voters != all || !(are_members || is_one_of_several) {
         let found = format!(
             "{all} Raft peers, {voters} of them voters, and {}",

@@ -20,6 +20,8 @@ pub struct MemberHealth {
     pub up: Vec<String>,
     /// All others.
     pub down: Vec<String>,
+    /// Those of both that are meant not to vote.
+    pub non_voters: Vec<String>,
 }
 
 /// Observes the members without those that leave the cluster. Waits a moment for unhealthy ones.
@@ -30,13 +32,22 @@ pub async fn observe_member_health(
     leaving: &[String],
 ) -> Result<MemberHealth> {
     let read = async || {
-        let (mut up, mut down) = (Vec::new(), Vec::new());
+        let mut found = MemberHealth::default();
         for state in node.autopilot_state(token).await?.into_values() {
-            if !leaving.contains(&state.id) {
-                if state.healthy { &mut up } else { &mut down }.push(state.id);
+            if leaving.contains(&state.id) {
+                continue;
             }
+            if state.is_meant_not_to_vote() {
+                found.non_voters.push(state.id.clone());
+            }
+            if state.healthy {
+                &mut found.up
+            } else {
+                &mut found.down
+            }
+            .push(state.id);
         }
-        Ok(MemberHealth { up, down })
+        Ok(found)
     };
     let all_up = async || {
         let health = read().await?;

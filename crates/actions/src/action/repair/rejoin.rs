@@ -131,16 +131,16 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
         open_all(ctx, &keys, armed).await?;
         let leader = await_leader(ctx).await?;
         let health = leader.autopilot_state(&keys.token).await?;
-        let mut voters = leader.raft_configuration(&keys.token).await?.servers;
-        let all = voters.len();
-        voters.retain(|it| it.voter && health.get(&it.node_id).is_some_and(|it| it.healthy));
-        let seen = format!(
-            "healthy voters: {} of {}",
-            voters.len(),
-            counted(all, "peer")
-        );
-        let is_voter = |id: &String| voters.iter().any(|it| it.node_id == *id);
-        let holds = ids.iter().all(is_voter);
+        let mut peers = leader.raft_configuration(&keys.token).await?.servers;
+        let all = counted(peers.len(), "peer");
+        peers.retain(|peer| {
+            let state = health.get(&peer.node_id);
+            state.is_some_and(|it| it.healthy && (peer.voter || it.is_meant_not_to_vote()))
+        });
+        let voters = peers.iter().filter(|it| it.voter).count();
+        let seen = format!("healthy voters: {voters} of {all}");
+        let is_ready = |id: &String| peers.iter().any(|it| it.node_id == *id);
+        let holds = ids.iter().all(is_ready);
         Ok(Readiness::ready_if(holds, (leader, seen.clone()), seen))
     };
     let (what, pause) = ("the members to vote", Duration::from_secs(1));

@@ -3,7 +3,7 @@
 use super::cluster::voter_processes;
 use super::keys::current_keys;
 use crate::action::prelude::*;
-use baoctl_bao::Node;
+use baoctl_bao::{Node, VoterState};
 use baoctl_core::model::counted;
 
 /// Names a number of voters.
@@ -13,7 +13,7 @@ pub fn count_voters(voters: u32) -> String {
 
 /// Observes the voters: ready if there are at least this many, all healthy, and no other peers.
 ///
-/// More may have joined since the run ended.
+/// More may have joined since the run ended. A peer that is meant not to vote counts as one of them.
 pub async fn observe_voters(ctx: &Context, expected: u32) -> Result<Readiness<Evidence>> {
     let (leader, leads) = match ctx.find_active_member().await? {
         Some(leader) => (leader, " leads"),
@@ -26,11 +26,16 @@ pub async fn observe_voters(ctx: &Context, expected: u32) -> Result<Readiness<Ev
     let token = current_keys(ctx).await?.token;
     let node = ctx.node(&leader)?;
     let servers = node.raft_configuration(&token).await?.servers;
-    let (voters, others): (Vec<_>, Vec<_>) = servers.iter().partition(|server| server.voter);
+    let (voters, mut others): (Vec<_>, Vec<_>) = servers.iter().partition(|server| server.voter);
     let states = node.autopilot_state(&token).await?;
+    others.retain(|it| {
+        !states
+            .get(&it.node_id)
+            .is_some_and(VoterState::is_meant_not_to_vote)
+    });
     let unhealthy = states.values().filter(|state| !state.healthy);
     let unhealthy: Vec<&str> = unhealthy.map(|state| state.id.as_str()).collect();
-    if voters.len() >= expected as usize && others.is_empty() && unhealthy.is_empty() {
+    if servers.len() >= expected as usize && others.is_empty() && unhealthy.is_empty() {
         let found = u32::try_from(voters.len()).unwrap_or(u32::MAX);
         let mut evidence = Evidence::new(format!("{}, {leader}{leads}", count_voters(found)));
         if !ctx.has_sent_data() {
@@ -110,9 +115,15 @@ pub async fn find_remaining_members(
     token: &SecretString,
     leaving: &[String],
 ) -> Result<Vec<String>> {
-    let MemberHealth { up, down } = observe_member_health(ctx, node, token, leaving).await?;
+    let health = observe_member_health(ctx, node, token, leaving).await?;
+    let (up, down) = (health.up, health.down);
+    let count_votes = |all: &[String]| {
+        all.iter()
+            .filter(|it| !health.non_voters.contains(it))
+            .count()
+    };
     ensure!(
-        up.len() > down.len(),
+        count_votes(&up) > count_votes(&down),
         "without {} the cluster would have no majority, because {} is down: start and unseal it, or \
          remove it with `bao operator raft remove-peer`",
         leaving.join(" and "),

@@ -15,7 +15,7 @@ use crate::context::{
     UNSEALED_TWICE, diagnose,
 };
 use baoctl_bao::{SealStatus, VoterState};
-use baoctl_core::model::{CheckStatus, Finding, counted};
+use baoctl_core::model::{CheckStatus, Finding, counted, quote};
 use baoctl_platform::describe_unseal;
 
 /// Autopilot's default of `max_trailing_logs`. An operator may have raised it.
@@ -260,17 +260,32 @@ fn judge_voters(peers: &BTreeMap<String, VoterState>, cure: &str) -> Finding {
         counted(all, "voter")
     );
     let down: Vec<_> = peers.values().filter(|it| !it.healthy).collect();
+    let meant: Vec<_> = peers
+        .values()
+        .filter(|it| it.is_meant_not_to_vote())
+        .collect();
     if !down.is_empty() {
         let down = down.iter().map(|it| &it.id).join(", ");
         let hint = "`baoctl repair` brings it back, and with `--gone NAME` removes a lost machine";
         Finding::fail(id, format!("{found}; not healthy: {down}"), hint)
+    } else if let Some(first) = meant.first() {
+        let names = meant.iter().map(|it| &it.id).join(", ");
+        let why = format!("{found}; meant not to vote: {names}");
+        if tolerance > 0 {
+            return Finding::pass(id, why);
+        }
+        let hint = format!(
+            "`bao operator raft promote {}` lets it vote",
+            quote(&first.id)
+        );
+        Finding::warn(id, why, hint)
     } else if tolerance == 0 && peers.len() > all {
         let others = peers
             .values()
             .filter(|it| !is_voter(it))
             .map(|it| &it.id)
             .join(", ");
-        let hint = "a member votes some 15 s after its join, unless it has joined as a non-voter: check again";
+        let hint = "a member votes some 15 s after its join: check again";
         Finding::warn(id, format!("{found}; without a vote: {others}"), hint)
     } else if tolerance == 0 {
         Finding::warn(id, found, cure)
@@ -297,12 +312,18 @@ mod tests {
     use super::*;
     use baoctl_core::model::CheckStatus::{Fail, Pass, Warn};
 
-    /// `v` votes, `x` votes and is down, `n` does not vote, `l` lags.
+    /// `v` votes, `x` votes and is down, `n` does not vote yet, `m` never, `l` lags.
     fn peers(letters: &str) -> BTreeMap<String, VoterState> {
         let peer = |(at, letter): (usize, char)| VoterState {
             id: format!("m{at}"),
             healthy: letter != 'x',
-            status: if letter == 'n' { "non-voter" } else { "voter" }.into(),
+            status: if "nm".contains(letter) {
+                "non-voter"
+            } else {
+                "voter"
+            }
+            .into(),
+            node_type: if letter == 'm' { "non-voter" } else { "voter" }.into(),
             last_index: if letter == 'l' { 999 } else { 2000 },
         };
         letters
@@ -321,6 +342,8 @@ mod tests {
                 Warn,
                 "2 of 2 voters healthy, and 0 may fail; without a vote: m2",
             ),
+            ("vvm", Warn, "0 may fail; meant not to vote: m2"),
+            ("vvvm", Pass, "1 may fail; meant not to vote: m3"),
             ("vvv", Pass, "1 may fail"),
             ("vvvv", Pass, "1 may fail"),
             ("vxv", Fail, "0 may fail; not healthy: m1"),

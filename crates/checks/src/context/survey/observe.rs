@@ -383,9 +383,7 @@ fn follow_configuration(states: &mut BTreeMap<String, VoterState>, peers: &[Raft
             .entry(peer.node_id.clone())
             .or_insert_with(|| VoterState {
                 id: peer.node_id.clone(),
-                healthy: false,
-                status: String::new(),
-                last_index: 0,
+                ..VoterState::default()
             });
         if state.status != "leader" {
             if peer.voter { "voter" } else { "non-voter" }.clone_into(&mut state.status);
@@ -446,7 +444,7 @@ mod tests {
                     id: id.into(),
                     healthy: true,
                     status: status.into(),
-                    last_index: 9,
+                    ..VoterState::default()
                 },
             )
         };
