@@ -8,6 +8,8 @@
 # `baoctl check` asks the API server about the same table (`cluster-permissions`), and a test keeps
 # both equal. The rules of one driver are together: delete those of the drivers that you do not use.
 #
+# They do not let a run make the admission policy against old values: see `baoctl docs guard`.
+#
 # The rules cover the default objects of the upstream chart, and its Ingress. `helm upgrade` needs
 # `get` and `patch` on any other object of the chart: the check `release-switch` names them.
 apiVersion: rbac.authorization.k8s.io/v1

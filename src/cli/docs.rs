@@ -12,7 +12,7 @@ macro_rules! topics {
 }
 
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 49] = topics![
+const TOPICS: [(&str, &str); 51] = topics![
     "whole-way" "guide/whole-way.md",
     "terminal" "guide/at-a-terminal.md",
     "platforms" "platforms.md",
@@ -24,6 +24,7 @@ const TOPICS: [(&str, &str); 49] = topics![
     "other-storages" "guide/other-storages.md",
     "gitops" "guide/gitops.md",
     "other-tools" "guide/other-tools.md",
+    "guard" "guide/guard.md",
     "rescue" "guide/rescue.md",
     "damaged-data" "guide/damaged-data.md",
     "moved-by-hand" "guide/moved-by-hand.md",
@@ -62,6 +63,7 @@ const TOPICS: [(&str, &str); 49] = topics![
     "traps" "traps.md",
     "policy" "policy.hcl",
     "rbac" "rbac.yaml",
+    "guard-policy" "guard.yaml",
 ];
 
 /// Print a guide, the token's policy or the Kubernetes Role

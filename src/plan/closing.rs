@@ -8,8 +8,8 @@ use std::future::ready;
 use futures_util::FutureExt;
 
 use baoctl_actions::action::{
-    EndToken, FollowSchedule, KEEP_REVISIONS, KeepRevisions, KeepWrites, RETURN_REPOSITORY,
-    ReturnRepository, VerifyKeys,
+    ADD_MEMBERS, EndToken, FollowSchedule, GuardRelease, KEEP_REVISIONS, KeepRevisions, KeepWrites,
+    RETURN_REPOSITORY, ReturnRepository, SaveValues, VerifyKeys,
 };
 use baoctl_checks::context::{Context, MadeToken};
 use baoctl_checks::contract::{Action, ActionKind, Property, UndoRole};
@@ -36,6 +36,8 @@ const REVISIONS: Slot = Slot(3, ActionKind::new(KEEP_REVISIONS, Impact::Change))
 const REPOSITORY: Slot = Slot(4, ActionKind::new(RETURN_REPOSITORY, Impact::Change));
 const TOKEN: Slot = Slot(5, ActionKind::new("end-token", Impact::Change));
 const SCHEDULE: Slot = Slot(6, serving_rollback("follow-schedule"));
+const GUARD: Slot = Slot(7, serving_rollback("guard-release"));
+const VALUES: Slot = Slot(8, ActionKind::new("save-values", Impact::Change));
 
 const fn serving_rollback(name: &'static str) -> ActionKind {
     ActionKind {
@@ -61,6 +63,18 @@ pub(super) fn list_after_run(plan: &ExecutionPlan) -> Vec<ClosingAction> {
             "helm may remove the revisions that a rollback needs",
         );
         all.push(due_if(action, Some(condition), KeepRevisions::is_needed));
+        all.extend(guard_release(plan, false));
+        if ["switch-to-raft", ADD_MEMBERS, "set-version", "add-seal"]
+            .iter()
+            .any(|it| plan.has(it))
+        {
+            let condition = "helm deploys the release, and --repo names no checkout";
+            all.push(due_if(
+                VALUES.place(plan, SaveValues),
+                Some(condition),
+                SaveValues::is_needed,
+            ));
+        }
         all.push(due_if(VERIFY.place(plan, VerifyKeys), None, |_| true));
         all.push(follow_schedule(plan, false));
     }
@@ -88,6 +102,7 @@ pub(super) fn list_after_rollback(plan: &ExecutionPlan) -> Vec<ClosingAction> {
         all.push(return_repository(plan));
     }
     if profile.changes_members() {
+        all.extend(guard_release(plan, true));
         all.push(follow_schedule(plan, true));
     }
     all
@@ -122,6 +137,22 @@ fn follow_schedule(plan: &ExecutionPlan, is_of_rollback: bool) -> ClosingAction 
             })
         }),
     }
+}
+
+/// Returns the guard of a plan that sets the storage or the members. Its rollback lifts that guard.
+fn guard_release(plan: &ExecutionPlan, is_of_rollback: bool) -> Option<ClosingAction> {
+    // Only the rollback of new members leaves a cluster to guard.
+    let has_guard = plan.has(ADD_MEMBERS) || !is_of_rollback && plan.has("switch-to-raft");
+    has_guard.then(|| ClosingAction {
+        action: GUARD.place(plan, GuardRelease),
+        condition: Some("the release is on Kubernetes, and on Raft"),
+        is_due: Box::new(move |ctx| {
+            Box::pin(async move {
+                let has_changed = !is_of_rollback || ctx.state.count_intents(ADD_MEMBERS) > 0;
+                has_changed && GuardRelease::is_needed(ctx).await
+            })
+        }),
+    })
 }
 
 fn return_repository(plan: &ExecutionPlan) -> ClosingAction {

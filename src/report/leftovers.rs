@@ -10,9 +10,9 @@ use baoctl_actions::action::{OUTPUT_DIRECTORY, RETURN_POINT, RETURN_REPOSITORY};
 use baoctl_actions::operation;
 use baoctl_actions::runbook::{Loaded, ManualStep, Step};
 use baoctl_checks::context::{
-    BackupJobs, FollowedSchedule, InRepository, KeptSnapshot, LostData, RunInputs, Source,
-    StoppedCluster, SuspendedReconcilers, SyncedClients, TestedAddresses, UnkeptRevision,
-    VerifiedBackups, VerifiedKeys, fact,
+    BackupJobs, FollowedSchedule, InRepository, KeptSnapshot, LostData, ReleaseGuard, RunInputs,
+    SavedValues, Source, StoppedCluster, SuspendedReconcilers, SyncedClients, TestedAddresses,
+    UnkeptRevision, VerifiedBackups, VerifiedKeys, fact,
 };
 use baoctl_core::event::RolledBack;
 use baoctl_core::journal::{RETURN_TO_SOURCE, State};
@@ -180,13 +180,20 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<Remark> {
     let steps = runbook.iter().flat_map(|it| &it.runbook.steps);
     let manual = steps.filter(is_after_outage).flat_map(|it| &it.manual);
     let committed = find_commit(state);
+    let values = fact::<SavedValues>(state).and_then(|it| it.0);
     let manual = manual
-        .filter(|it| **it != ManualStep::UpdateGit || committed.is_none())
+        .filter(|it| **it != ManualStep::UpdateGit || committed.is_none() && values.is_none())
         .filter_map(|step| step.instruction(platform))
         .map(Remark::task);
     // Writes that the new cluster lacks come first.
     let missed = find_missed_writes(state).into_iter();
     let mut leftovers: Vec<Remark> = missed.chain(manual).collect();
+    leftovers.extend(values);
+    leftovers.extend(
+        fact::<ReleaseGuard>(state)
+            .map(|it| it.0)
+            .filter(Remark::is_task),
+    );
     let has_landed = state.results_of(RETURN_TO_SOURCE).next().is_some();
     let branch = committed.filter(|_| fact::<InRepository>(state).is_none() && !has_landed);
     leftovers.extend(branch.map(|it| Remark::task(format!("the change in Git: {it}"))));

@@ -14,6 +14,7 @@ use crate::addresses::{PAYMENTS, expect_only_serving_endpoints, find_service_in,
 use crate::client::Client;
 use crate::cluster::{cluster, expect_success, wait_for};
 use crate::figures::Figures;
+use crate::guard::{OTHER_STORAGE, list_pods};
 use crate::helm::remove_global_objects;
 use crate::operator::CommandOutput;
 use crate::reading_client::ReadingClient;
@@ -799,5 +800,25 @@ pub fn full_argo_cd_application_of_another_cluster_is_left_alone() -> Figures {
     Figures {
         outage: Some(outage),
         client: None,
+    }
+}
+
+/// The Application is synced by hand, and Git still has the values from before the move.
+pub fn full_argo_cd_cannot_sync_the_old_values() -> Figures {
+    let platform = Platform::create("argo-cd-guard");
+    let release = &platform.install_defaults();
+    crate::rolling::run(release, &["migrate-raft", "--runbook=migrate-raft-direct"]);
+    let (pods, client) = (list_pods(release), Client::start(release));
+    sync(&platform.namespace);
+    wait_for("the refusal", || {
+        let state = &get_application(&platform.namespace)["status"]["operationState"];
+        state["phase"] == "Failed" && state.to_string().contains(OTHER_STORAGE)
+    });
+    assert_eq!(list_pods(release), pods);
+    let gap = client.end_without_errors();
+    release.verify();
+    Figures {
+        client: Some(gap),
+        ..Figures::default()
     }
 }

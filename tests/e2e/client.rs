@@ -38,6 +38,9 @@ impl<'a> Client<'a> {
                     then
                         read -r up _ < /proc/uptime
                         echo "$i $up"
+                    elif [ $? = 1 ]
+                    then
+                        echo "failed $i"
                     fi
                     timeout 1 wget -q -O /dev/null --header "X-Vault-Token: $TOKEN" "$url" 2>/dev/null
                 } &
@@ -74,6 +77,13 @@ impl<'a> Client<'a> {
                 Some((number.parse().ok()?, up.parse().ok()?))
             })
             .collect()
+    }
+
+    /// Expects that no write has failed. On a busy machine one may have taken too long.
+    pub fn end_without_errors(self) -> f64 {
+        let log = self.release.kubectl(&["logs", "client"]);
+        assert!(!log.contains("failed"), "{log}");
+        self.end()
     }
 
     /// Waits until the client writes again, and ends it. Returns its acknowledged writes.

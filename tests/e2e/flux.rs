@@ -7,9 +7,10 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use crate::addresses::{PAYMENTS, expect_only_serving_endpoints, find_service_in};
-use crate::client::IMAGE;
+use crate::client::{Client, IMAGE};
 use crate::cluster::{cluster, expect_success, wait_for};
 use crate::figures::Figures;
+use crate::guard::{OTHER_STORAGE, list_pods};
 use crate::migration::{MIGRATE, verify_migration};
 use crate::reading_client::ReadingClient;
 use crate::release::{Kind, PLAIN, Release};
@@ -628,5 +629,26 @@ pub fn full_flux_serves_the_address_in_git() -> Figures {
     Figures {
         outage: Some(outage),
         client: Some(gap),
+    }
+}
+
+/// Flux is resumed by hand, and Git still has the values from before the move.
+pub fn full_flux_cannot_deploy_the_old_values() -> Figures {
+    let platform = Platform::install_flux_only("flux-guard");
+    let release = &platform.release;
+    crate::rolling::run(release, &["migrate-raft", "--runbook=migrate-raft-direct"]);
+    let (pods, client) = (list_pods(release), Client::start(release));
+    let resume = r#"--patch={"spec": {"suspend": false}}"#;
+    release.kubectl(&["patch", "helmrelease/openbao", "--type=merge", resume]);
+    wait_for("the refusal", || {
+        let status = platform.get("helmrelease/openbao")["status"].to_string();
+        status.contains(OTHER_STORAGE) && status.contains("RetriesExceeded")
+    });
+    assert_eq!(list_pods(release), pods);
+    let gap = client.end_without_errors();
+    release.verify();
+    Figures {
+        client: Some(gap),
+        ..Figures::default()
     }
 }

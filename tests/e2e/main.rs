@@ -21,6 +21,7 @@ mod faults;
 mod figures;
 mod flux;
 mod flux_operations;
+mod guard;
 mod helm;
 mod helmfile;
 mod hindered;

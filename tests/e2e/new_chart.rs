@@ -192,6 +192,7 @@ pub fn full_moved_release_that_gets_the_defaults_of_chart_0_30_is_repaired() -> 
     release
         .run(&release.with_consent(&["migrate-raft", "--runbook=migrate-raft-direct"]))
         .expect(0);
+    crate::guard::lift(&release);
     update(&release);
     restart_empty(&release);
     expect_words(

@@ -205,6 +205,7 @@ impl Release {
             .replace("openbao-agent-injector-cfg", &self.webhook_name())
             .replace(user, &account);
         cluster().apply(&self.namespace, &role);
+        crate::guard::apply_policy();
         let token = self.kubectl(&["create", "token", "baoctl", "--duration=1h"]);
         let admin: Value =
             serde_json::from_str(&cluster().kubectl(&["config", "view", "--raw", "-o", "json"]))
@@ -470,9 +471,9 @@ fn certificate(cluster: &Cluster, namespace: &str, kind: Kind) {
     let fullname = kind.fullname;
     let directory = tempfile::tempdir().unwrap();
     let script = r#"
-        openssl ecparam -genkey -name prime256v1 -noout -out ca.key
+        openssl ecparam -genkey -name secp521r1 -noout -out ca.key
         openssl req -x509 -new -key ca.key -subj /CN=ca -days 2 -out ca.crt
-        openssl ecparam -genkey -name prime256v1 -noout -out tls.key
+        openssl ecparam -genkey -name secp521r1 -noout -out tls.key
         openssl req -new -key tls.key -subj /CN=openbao -out tls.csr
         printf 'subjectAltName=%s\nextendedKeyUsage=serverAuth\n' "$1" > ext
         openssl x509 -req -in tls.csr -CA ca.crt -CAkey ca.key -CAcreateserial -days 2 -extfile ext -out tls.crt

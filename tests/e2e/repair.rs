@@ -136,8 +136,9 @@ pub fn full_repair_needs_the_scheduled_snapshots_or_a_flag() -> Figures {
     Figures::default()
 }
 
-/// Applies the values from before the migration again, as Terraform or helmfile would.
+/// Applies the values from before the migration again, as Terraform or helmfile would without the guard.
 pub fn apply_old_values(release: &Release) {
+    crate::guard::lift(release);
     let (chart, values) = (&cluster().chart, cluster().values("standalone-file"));
     let (chart, values) = (chart.to_str().unwrap(), values.to_str().unwrap());
     cluster().helm(&[

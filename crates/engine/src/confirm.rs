@@ -90,6 +90,11 @@ impl Engine<'_> {
                 "the release is downgraded to OpenBao {version}, which this data needs"
             ));
         }
+        if asks_consent {
+            let closing = self.plan.after_run.iter().map(|it| &it.action);
+            consequences
+                .extend(closing.flat_map(|it| it.inner.describe_consequences(&self.context(it))));
+        }
         let until = self.range.until.as_deref();
         let until = until
             .and_then(|id| self.plan.find_step(id).ok())

@@ -406,6 +406,10 @@ impl Platform for KubernetesPlatform {
         Some(self)
     }
 
+    fn deployments(&self) -> Option<&dyn baoctl_platform::Deployments> {
+        Some(self)
+    }
+
     async fn read_storage_option(&self, name: &str) -> Result<Option<String>> {
         baoctl_platform::external::read_option(&self.config_text().await?, name)
     }

@@ -10,6 +10,7 @@ pub mod certificate;
 pub mod chart;
 mod clients;
 pub mod config;
+mod deployments;
 mod error;
 pub mod external;
 pub mod image;
@@ -39,6 +40,7 @@ pub use addresses::{AddressRole, ClientAddress, Endpoint};
 pub use automation::{Automation, AutomationControl, JobState, Jobs, ReleaseMaker, SuspendedBy};
 pub use backups::{BackupSystem, Backups};
 pub use clients::{Client, Clients, FoundClients, name_some};
+pub use deployments::Deployments;
 pub use error::{Error, Result};
 pub use network::{ClosedServices, Network};
 pub use pebbledb::{PEBBLEDB_LOCK, is_pebbledb_file};
@@ -133,6 +135,10 @@ pub trait Platform:
     }
     /// Returns what checks the objects around a cluster; `None` if the platform does not have it.
     fn surroundings(&self) -> Option<&dyn Surroundings> {
+        None
+    }
+    /// Returns what protects the release from later deployments; `None` if the platform does not have it.
+    fn deployments(&self) -> Option<&dyn Deployments> {
         None
     }
     /// Returns an option of an external storage's stanza, if it is set.

@@ -141,6 +141,8 @@ facts! {
     ScheduleBranch: "schedule-branch" from "commit-schedule",
     FollowedSchedule: "followed-schedule" from "follow-schedule",
     UnkeptRevision: "unkept-revision" from "keep-revisions",
+    ReleaseGuard: "release-guard" from "guard-release",
+    SavedValues: "saved-values" from "save-values",
     InRepository: "in-repository" from "write-repository",
     KeptSnapshot: "kept-snapshot" from "keep-snapshot",
     Achievement: "achievement" from "roll-members` or `activate-keys",
@@ -153,6 +155,14 @@ pub struct InRepository(pub bool);
 /// The manual step for a revision of `helm` that the run could not copy; `None` once it has.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct UnkeptRevision(pub Option<Remark>);
+
+/// The guard against the old values, or the manual step that places it.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ReleaseGuard(pub Remark);
+
+/// The manual step for the file with the changed values; `None` if there is no such file.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct SavedValues(pub Option<Remark>);
 
 /// Says which copy of the data a cleanup has kept.
 #[derive(Debug, Serialize, Deserialize)]

@@ -4,7 +4,7 @@
 use std::ffi::OsStr;
 use std::fmt;
 use std::io::{ErrorKind, Write};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -300,14 +300,16 @@ impl Helm {
         self.is_helm_4.get_or_try_init(ask).await.copied()
     }
 
-    /// Returns the installed chart.
-    pub async fn chart(&self) -> Result<Chart> {
-        self.query("get metadata", &[]).await
+    /// Returns the chart of a revision. Without one, helm would take the last, even if that has failed.
+    pub async fn chart(&self, revision: u64) -> Result<Chart> {
+        self.query("get metadata", &[&format!("--revision={revision}")])
+            .await
     }
 
-    /// Returns the values in force, with the chart's defaults.
-    pub async fn values(&self) -> Result<Value> {
-        self.query("get values", &["--all"]).await
+    /// Returns the values of a revision, with the chart's defaults.
+    pub async fn values(&self, revision: u64) -> Result<Value> {
+        self.query("get values", &[&format!("--revision={revision}"), "--all"])
+            .await
     }
 
     /// Returns the values of a revision: the user's own, and those with the chart's defaults.
@@ -429,6 +431,13 @@ impl Helm {
             upgrade.values.reuse_flag(),
             self.describe_flags(true)
         )
+    }
+
+    /// Returns the operator's own upgrade, with one more file of values.
+    pub(crate) fn deploy_command(&self, chart: &Chart, file: &Path) -> String {
+        let (release, version) = (&self.release, quote(&chart.version));
+        let (file, flags) = (quote(&file.to_string_lossy()), self.describe_flags(true));
+        format!("helm upgrade {release} CHART --version {version} -f YOUR-VALUES -f {file} {flags}")
     }
 
     /// Returns the command line that lists the release's revisions.

@@ -68,7 +68,7 @@ impl KubernetesPlatform {
         if let Some(path) = &self.options.values {
             return Ok(Values::Own(path.clone()));
         }
-        let values = self.helm.values().await?;
+        let values = self.helm.values(self.deployed_revision().await?).await?;
         // With its templates: what is rendered already must not be rendered again.
         let text = find_config(&values["server"]).ok_or_else(|| {
             refused!("the release's values have no server configuration (server.standalone.config); provide the values for Raft with --values")
@@ -106,7 +106,7 @@ impl KubernetesPlatform {
     pub(super) async fn describe_monitoring(&self) -> Result<String> {
         let mut values = Value::Null;
         if self.generates_values() {
-            values = self.helm.values().await?;
+            values = self.helm.values(self.deployed_revision().await?).await?;
         }
         let mut edit = self.compute_monitoring(&values).await?;
         let added = "new alerts: sealed member, no leader, no failure tolerance";
@@ -156,7 +156,7 @@ impl KubernetesPlatform {
         defaults: Option<Value>,
         spec: Option<&Value>,
     ) -> Result<UpgradePlan> {
-        let installed = self.helm.chart().await?;
+        let installed = self.helm.chart(self.deployed_revision().await?).await?;
         let spec = match spec {
             Some(spec) => Some(spec.clone()),
             None => self.find_maker().await?.map(|it| it.spec),

@@ -2,9 +2,11 @@
 
 pub mod ca_bundles;
 pub mod chart_object;
+mod deployments;
 pub mod driver;
 pub mod dry_run;
 pub mod find;
+mod guard;
 pub mod helm;
 pub mod helm_driver;
 pub mod helm_release;

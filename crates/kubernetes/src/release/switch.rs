@@ -150,6 +150,7 @@ impl ReleaseControl for KubernetesPlatform {
         armed: &Armed,
     ) -> Result<()> {
         self.restore_roles(armed).await?;
+        self.lift_guard(Some(switch.replicas), armed).await?;
         match self.driver {
             DriverKind::Helm | DriverKind::Flux => {
                 let history = self.await_revisions().await?;
@@ -279,7 +280,7 @@ impl ClusterRelease for KubernetesPlatform {
     async fn read_installed(&self) -> Result<Option<(String, String, serde_json::Value)>> {
         let mut values = serde_json::Value::Null;
         if self.driver == DriverKind::Helm {
-            values = self.helm.values().await?;
+            values = self.helm.values(self.deployed_revision().await?).await?;
         }
         Ok(Some((
             self.layout.set.clone(),

@@ -114,6 +114,7 @@ impl KubernetesPlatform {
         meter: &dyn Meter,
         armed: &Armed,
     ) -> Result<()> {
+        self.lift_guard(None, armed).await?;
         match self.driver {
             DriverKind::Helm | DriverKind::Flux => {
                 self.restore_objects(&previous.revision, later, armed)

@@ -65,6 +65,20 @@ pub fn list_differences(one: &Value, other: &Value) -> Vec<String> {
     found
 }
 
+/// Returns the values that make `after` of `before` when helm gets them last. A null removes a value.
+pub fn extract_change(before: &Value, after: &Value) -> Value {
+    if !before.is_object() || !after.is_object() {
+        return after.clone();
+    }
+    let keys = list_keys([before, after]).into_iter();
+    let changed = keys.filter(|it| before.get(it) != after.get(it));
+    Value::Object(
+        changed
+            .map(|it| (it.clone(), extract_change(&before[it], &after[it])))
+            .collect(),
+    )
+}
+
 /// Gives `to` the value that `from` has at a path, or none. It leaves no empty map behind.
 pub fn copy_value(from: &Value, to: &mut Value, path: &str) {
     let (key, rest) = path.split_once('.').unwrap_or((path, ""));
@@ -87,6 +101,15 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn change_has_only_what_differs() {
+        let before = json!({"a": {"same": 1, "list": [1], "gone": 1}, "secret": "x"});
+        let after = json!({"a": {"same": 1, "list": [1, 2], "new": {"b": 1}}, "secret": "x"});
+        let change = json!({"a": {"list": [1, 2], "gone": null, "new": {"b": 1}}});
+        assert_eq!(extract_change(&before, &after), change);
+        assert_eq!(extract_change(&after, &after), json!({}));
+    }
 
     #[test]
     fn change_is_undone_and_later_ones_stay() {

@@ -1,0 +1,149 @@
+//! The API server refuses the values from before the move.
+
+use crate::client::Client;
+use crate::cluster::{cluster, expect_success};
+use crate::figures::Figures;
+use crate::release::{PLAIN, Release};
+use crate::rolling::run;
+
+pub const OTHER_STORAGE: &str = "would configure another storage";
+const POLICY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/guard.yaml");
+const DIRECT: [&str; 2] = ["migrate-raft", "--runbook=migrate-raft-direct"];
+
+/// Does what an administrator does for an operator who may not make the policy.
+pub fn apply_policy() {
+    cluster().kubectl(&["apply", "--server-side", "--force-conflicts", "-f", POLICY]);
+}
+
+/// Lifts the guard as its guide says.
+pub fn lift(release: &Release) {
+    let objects = ["configmap/openbao-config", "statefulset/openbao"];
+    release.kubectl(&[&["label"][..], &objects, &["baoctl/guard-"]].concat());
+}
+
+pub fn list_pods(release: &Release) -> String {
+    let uids = "-o=jsonpath={.items[*].metadata.uid}";
+    release.kubectl(&["get", "pods", "-l=component=server", uids])
+}
+
+/// Upgrades to the values of the first install, with more flags. Returns the error, if there is one.
+fn deploy(release: &Release, helm: &std::path::Path, flags: &str) -> Result<(), String> {
+    let (chart, values) = (
+        cluster().chart.display(),
+        cluster().values("standalone-file"),
+    );
+    let script = format!(
+        "{} upgrade openbao {chart} -n {} -f {} {flags}",
+        helm.display(),
+        release.namespace,
+        values.display()
+    );
+    let output = cluster().shell(&script).output().unwrap();
+    let said = String::from_utf8_lossy(&output.stderr).into_owned();
+    output.status.success().then_some(()).ok_or(said)
+}
+
+#[track_caller]
+fn expect_refused(deployed: Result<(), String>, words: &str) -> String {
+    let said = deployed.unwrap_err();
+    assert!(said.contains(words), "{said}");
+    said
+}
+
+pub fn old_values_fail_and_the_saved_ones_deploy() -> Figures {
+    let (release, helm) = (Release::install("guard", PLAIN), &cluster().helm);
+    let moved = release.run(&release.with_consent(&DIRECT)).expect(0);
+    assert!(
+        moved.text.contains("then refuses the old values"),
+        "{}",
+        moved.text
+    );
+    assert!(
+        moved
+            .finished("guard-release")
+            .starts_with("Kubernetes refuses")
+    );
+    let line = moved.finished("save-values");
+    let file = line
+        .split(" -f ")
+        .last()
+        .unwrap()
+        .split(' ')
+        .next()
+        .unwrap();
+    let (pods, client) = (list_pods(&release), Client::start(&release));
+
+    let said = expect_refused(deploy(&release, helm, ""), OTHER_STORAGE);
+    assert!(said.contains("server.ha.replicas=3"), "{said}");
+    let by_helm_4 = deploy(
+        &release,
+        &cluster().helm_4,
+        "--server-side=true --force-conflicts",
+    );
+    expect_refused(by_helm_4, OTHER_STORAGE);
+    let single = deploy(
+        &release,
+        helm,
+        &format!("-f {file} --set server.ha.replicas=1"),
+    );
+    expect_refused(single, "needs 2 members for its quorum");
+    release.run(&["check"]).expect(0);
+    deploy(&release, helm, &format!("-f {file}")).unwrap();
+    assert_eq!(list_pods(&release), pods);
+    let gap = client.end_without_errors();
+    release.verify();
+    release.expect_helm_agrees();
+
+    // The guard has outlasted that deployment, and the printed line lifts it.
+    expect_refused(deploy(&release, helm, ""), OTHER_STORAGE);
+    let printed = said
+        .split('`')
+        .find(|it| it.starts_with("kubectl label"))
+        .unwrap();
+    expect_success(&cluster().shell(printed).output().unwrap(), printed);
+    let emptied = r#"--patch={"data": {"extraconfig-from-values.hcl": ""}}"#;
+    release.kubectl(&[
+        "patch",
+        "configmap/openbao-config",
+        "--dry-run=server",
+        emptied,
+    ]);
+    Figures {
+        client: Some(gap),
+        ..Figures::default()
+    }
+}
+
+/// It removes the policy that all other cases share.
+pub fn full_run_makes_the_policy_or_names_who_can() -> Figures {
+    let (release, helm) = (Release::install("guard-rights", PLAIN), &cluster().helm);
+    cluster().kubectl(&["delete", "-f", POLICY]);
+    let single = [&DIRECT[..], &["--voters=1"]].concat();
+    let moved = release.run(&release.with_consent(&single)).expect(0);
+    let tasks = moved.summary()["leftovers"].to_string();
+    assert!(tasks.contains("baoctl docs guard-policy"), "{tasks}");
+
+    let role = format!("{}-policies", release.namespace);
+    let script = format!(
+        "kubectl delete clusterrole,clusterrolebinding {role} --ignore-not-found
+         kubectl create clusterrole {role} --verb=create,patch \
+           --resource=validatingadmissionpolicies,validatingadmissionpolicybindings
+         kubectl create clusterrolebinding {role} --clusterrole={role} --serviceaccount={}:baoctl",
+        release.namespace
+    );
+    expect_success(&cluster().shell(&script).output().unwrap(), &script);
+    run(&release, &["scale", "--voters=3"]);
+    expect_refused(deploy(&release, helm, ""), "needs 2 members");
+
+    // The later runs take the values of the deployed revision, and not the refused ones.
+    run(&release, &["rollback"]);
+    let said = expect_refused(deploy(&release, helm, ""), OTHER_STORAGE);
+    assert!(said.contains("server.ha.replicas=1"), "{said}");
+    run(&release, &["scale", "--voters=3"]);
+    release.verify();
+
+    cluster().helm(&["uninstall", "openbao", "-n", &release.namespace]);
+    deploy(&release, helm, "--install").unwrap();
+    deploy(&release, helm, "--set server.logLevel=debug").unwrap();
+    Figures::default()
+}
