@@ -216,7 +216,7 @@ pub fn assert_no_file_server_starts(target: &TestTarget) {
 
 /// The scratch node is gone afterwards, and the source is unchanged.
 #[test]
-fn trial_restore_runs_without_mounts_and_leases() {
+fn trial_restore_has_the_tables_but_no_data_of_mounts_and_no_leases() {
     let target = TestTarget::with_source(&["--entries", "100"]);
     let leases =
         |target: &TestTarget| files(&target.work().join("nodes/openbao-0/data/sys/expire"));
@@ -224,7 +224,10 @@ fn trial_restore_runs_without_mounts_and_leases() {
     assert!(!before.is_empty(), "the sample has leases");
     let mut args = MIGRATE.to_vec();
     args.extend(["--until", "test-keys"]);
-    target.run(&args).expect_code(0);
+    let output = target.run(&args);
+    output
+        .expect_code(0)
+        .expect_words(&["entries decrypted with the old key"]);
     assert_eq!(before, leases(&target));
     let mut keys = Vec::new();
     SnapshotReader::open(&target.work().join("run/trial-inert.snap"))
@@ -234,13 +237,13 @@ fn trial_restore_runs_without_mounts_and_leases() {
             Ok(())
         })
         .unwrap();
-    assert!(keys.len() > 50);
+    assert!(keys.len() > 50 && keys.contains(&"core/mounts".to_owned()));
     for key in &keys {
         let live = [
-            "core/mounts",
-            "core/auth",
+            "logical/",
+            "auth/",
             "core/audit",
-            "core/local-",
+            "core/local-audit",
             "sys/expire/",
         ];
         assert!(!live.iter().any(|prefix| key.starts_with(prefix)), "{key}");

@@ -139,11 +139,6 @@ pub trait Node: Send + Sync {
     /// `raw_storage_endpoint`, as the next calls do.
     async fn read_raw(&self, token: &SecretString, key: &str)
     -> Result<Option<Zeroizing<Vec<u8>>>>;
-    /// Returns the length of [`Node::read_raw`] in bytes.
-    async fn raw_length(&self, token: &SecretString, key: &str) -> Result<Option<u64>> {
-        let value = self.read_raw(token, key).await?;
-        Ok(value.map(|value| value.len() as u64))
-    }
     /// `PUT sys/raw/<key>`: writes an entry. It can be repeated.
     async fn write_raw(
         &self,

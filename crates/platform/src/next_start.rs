@@ -69,11 +69,15 @@ pub fn list_written(body: &Object, loaded: &Value) -> Vec<String> {
     let rows = rows.chain(stanzas.iter().map(|it| &it.1));
     let logs = rows.filter_map(|it| it["options"]["file_path"].as_str());
     let own = ["log_file", "pid_file"].map(|name| body.text(name));
+    keep_files(logs.chain(own.into_iter().flatten()))
+}
+
+/// Returns the files among the places of logs, each once.
+pub fn keep_files<'a>(places: impl Iterator<Item = &'a str>) -> Vec<String> {
     let is_file = |it: &&str| !["", "stdout", "discard"].contains(&&*it.to_ascii_lowercase());
-    let files = logs.chain(own.into_iter().flatten()).filter(is_file);
     // `log_file` may be a directory.
     let name = |it: &str| it.to_owned() + if it.ends_with('/') { "bao.log" } else { "" };
-    Vec::from_iter(files.map(name).collect::<BTreeSet<_>>())
+    Vec::from_iter(places.filter(is_file).map(name).collect::<BTreeSet<_>>())
 }
 
 /// Judges the stanzas, and what [`FIND_UNWRITABLE`] has printed or why it did not run.
@@ -111,13 +115,19 @@ pub fn check_audit(
         };
         return Finding::fail(ID, format!("the audit stanza {path} {why}"), hint);
     }
+    judge_logs(unwritable)
+}
+
+/// Judges what [`FIND_UNWRITABLE`] has printed, or why it did not run.
+pub fn judge_logs(unwritable: &super::Result<String>) -> Finding {
     match unwritable.as_deref().map(str::trim) {
         Ok("") => Finding::pass(ID, "the next start can open its audit devices and logs"),
         Ok(files) => Finding::fail(
             ID,
             format!("the next start cannot write {}", files.replace('\n', ", ")),
-            "create the directory, and give it and the file to the server's user. A sandbox must \
-             allow the write too. Or take a new stanza out until the run is over",
+            "do not restart or seal the server: it would not lead again. Create the directory, and give \
+             it and the file to the server's user. A sandbox must allow the write too. Or take a new \
+             stanza out",
         ),
         Err(error) => Finding::warn(
             ID,

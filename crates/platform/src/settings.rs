@@ -94,6 +94,8 @@ pub trait ServerSettings: Send + Sync {
     ) -> Result<Vec<Finding>> {
         Ok(Vec::new())
     }
+    /// Runs [`FIND_UNWRITABLE`](crate::next_start::FIND_UNWRITABLE) on these files, as the member's server.
+    async fn find_unwritable(&self, member: &str, files: &[String]) -> Result<String>;
     /// Names the operator's configuration files with a seal in force, once for each seal.
     async fn list_files_with_seal(&self) -> Result<Vec<String>> {
         Ok(Vec::new())

@@ -5,12 +5,12 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use super::barrier::KEYRING;
-use super::barrier::offline::EntryEdits;
+use super::barrier::offline::{EntryEdits, split_namespace};
 use super::data_dir::{DataSource, DataSummary, ReadOptions, SkipReason, read};
 use super::digests::{Digest, DigestList, DigestWriter};
 use super::error::{DataFileProblem, Result, StorageError};
 use super::external_sort::ExternalSorter;
-use super::key::{is_vital, key_to_path};
+use super::key::{hide_from_mount, is_vital, key_to_path};
 use super::snapshot::{Meta, RAFT_TLS, SnapshotReader, Written, entry_length, write};
 use baoctl_core::files::{PrivateFile, file_error};
 use baoctl_core::model::{Meter, Unit};
@@ -53,8 +53,9 @@ const SHOWN_DIFFERENCES: usize = 5;
 pub enum EntryFilter {
     /// All except these tables.
     Without(Vec<&'static str>),
-    /// All except mounts, auth methods, audit devices, namespaces and leases: a server on this copy
-    /// can decrypt every entry, but acts on none.
+    /// All except audit devices, plugins and leases, and with the data of each mount under another key.
+    ///
+    /// A server on this copy loads the real tables, but its mounts know no other system.
     Inert,
 }
 
@@ -80,16 +81,21 @@ impl EntryFilter {
 
     /// True if the entry is converted.
     pub fn keeps(&self, key: &str) -> bool {
-        let below = |tables: &[&str]| {
+        let below = |key: &str, tables: &[&str]| {
             tables.iter().any(|table| {
                 key.strip_prefix(table)
                     .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
             })
         };
         match self {
-            Self::Without(tables) => !below(tables),
+            Self::Without(tables) => !below(key, tables),
             Self::Inert => {
-                !key.starts_with("sys/expire/") && !below(&ACTIVE_TABLES) && !below(&RAFT_ENTRIES)
+                let acting = [
+                    &AUDIT_TABLES[..],
+                    &[PLUGIN_CATALOG, "sys/expire"],
+                    &RAFT_ENTRIES,
+                ];
+                !acting.iter().any(|it| below(split_namespace(key).1, it))
             }
         }
     }
@@ -296,7 +302,10 @@ impl<'a> Converter<'a> {
         if is_replaced || !self.options.filter.keeps(key) {
             return Ok(());
         }
-        self.push(key, value, digest)
+        match self.options.filter {
+            EntryFilter::Inert => self.push(&hide_from_mount(key), value, digest),
+            EntryFilter::Without(_) => self.push(key, value, digest),
+        }
     }
 
     fn push(&mut self, key: &str, value: &[u8], digest: Digest) -> Result<()> {

@@ -2,6 +2,7 @@
 //!
 //! Source: `physical/file/file.go` of OpenBao (`expandPath`, `ListPage`).
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use super::barrier::offline::split_namespace;
@@ -50,6 +51,27 @@ pub fn is_of_clients(key: &str) -> bool {
     let is_builtin = ["sys/policy/response-wrapping", "sys/policy/control-group"].contains(&name);
     name.starts_with("core/namespaces/")
         || !is_builtin && !of_servers.iter().any(|it| name.starts_with(it))
+}
+
+/// The directories with the data of mounts, and names of the same length that no server reads.
+const MOUNT_DATA: [&str; 2] = ["logical/", "auth/"];
+const HIDDEN_DATA: [&str; 2] = ["LOGICAL/", "AUTH/"];
+
+/// Returns the key under which the mount of an entry does not find it. Other keys stay.
+pub(crate) fn hide_from_mount(key: &str) -> Cow<'_, str> {
+    rename_directory(key, MOUNT_DATA, HIDDEN_DATA)
+}
+
+/// Reverses [`hide_from_mount`]: an entry decrypts only under its own key.
+pub(crate) fn reveal(key: &str) -> Cow<'_, str> {
+    rename_directory(key, HIDDEN_DATA, MOUNT_DATA)
+}
+
+fn rename_directory<'a>(key: &'a str, from: [&str; 2], to: [&str; 2]) -> Cow<'a, str> {
+    let (namespace, name) = split_namespace(key);
+    let rename = |(from, to)| Some([namespace, to, name.strip_prefix(from)?].concat());
+    let renamed = std::iter::zip(from, to).find_map(rename);
+    renamed.map_or(Cow::Borrowed(key), Cow::Owned)
 }
 
 /// Returns the key of a file, given its path relative to the data directory.
@@ -122,6 +144,21 @@ mod tests {
             assert!(written.into_iter().all(of_clients));
             let own = ["core/lock", "audit/d/salt", "sys/policy/response-wrapping"];
             assert!(!own.into_iter().any(of_clients));
+        }
+    }
+
+    #[test]
+    fn data_of_mounts_is_hidden_in_each_namespace() {
+        for namespace in ["", "namespaces/n/"] {
+            for (name, hidden) in [
+                ("logical/m/auth/a", "LOGICAL/m/auth/a"),
+                ("auth/m/config", "AUTH/m/config"),
+                ("core/auth/m", "core/auth/m"),
+            ] {
+                let [key, hidden] = [name, hidden].map(|it| format!("{namespace}{it}"));
+                assert_eq!(hide_from_mount(&key), hidden);
+                assert_eq!(reveal(&hidden), key);
+            }
         }
     }
 

@@ -28,7 +28,7 @@ mod error;
 mod external_sort;
 pub mod input;
 pub mod key;
-pub mod key_index;
+mod key_index;
 pub mod parity;
 mod raft_log;
 pub mod raft_store;

@@ -20,19 +20,16 @@ impl Action for TrialRestore {
         let path = ctx.file("trial-inert.snap");
         let path = path.display();
         let mut calls = calls![
-            "make {path} of the copy, without mounts, auth methods, audit devices and leases",
+            "make {path} of the copy, with empty mounts, and without audit devices and leases",
             "scratch: start, PUT sys/init, PUT sys/unseal",
             "scratch: POST sys/storage/raft/snapshot-force, then PUT sys/unseal with the old key",
             "scratch: PUT sys/generate-root/attempt, sys/generate-root/update, for a root token \
              that the node takes with it",
-            "scratch: GET sys/raw for every entry",
+            "scratch: GET sys/raw/core/root-key, and decrypt every entry with it",
             "scratch: GET sys/storage/raft/snapshot, for its core/raft/tls",
             "scratch: remove",
         ];
         if ctx.origin() == DataOrigin::Snapshot {
-            let call =
-                "decrypt every entry; with auto-unseal by scratch: GET sys/raw/core/root-key";
-            call.clone_into(&mut calls[4]);
             let file = ctx.file(MADE_TOKEN);
             calls.push(format!(
                 "unless your token fits the snapshot: keep the new one in {}",
@@ -104,6 +101,10 @@ impl Action for TrialRestore {
 
 fn evidence(ctx: &Context, trial: &TrialResult) -> Evidence {
     let summary = match (ctx.auto_seal(), trial.decrypted) {
+        (None, 0) => {
+            "the old key opens the copy; baoctl cannot read its keyring, so the entries are not decrypted"
+                .to_owned()
+        }
         (None, count) => {
             format!("{count} entries decrypted with the old key, cluster id as on the source")
         }

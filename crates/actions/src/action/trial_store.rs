@@ -43,7 +43,7 @@ impl Action for TrialStore {
 
     async fn describe(&self, _: &Context) -> Result<Vec<String>> {
         Ok(calls![
-            "write a vault.db of the copy, without mounts, auth methods, audit devices and leases",
+            "write a vault.db of the copy, with empty mounts, and without audit devices and leases",
             "scratch: start on it, unseal it with the old key or the seal, GET sys/health",
             "scratch: remove",
         ])

@@ -119,7 +119,7 @@ impl Action for TryChange {
 
     async fn describe(&self, _: &Context) -> Result<Vec<String>> {
         Ok(calls![
-            "write a vault.db of the snapshot, without mounts, auth methods, audit devices and leases",
+            "write a vault.db of the snapshot, with empty mounts, and without audit devices and leases",
             "scratch: start on it as a member will, unseal it, GET sys/health",
             "scratch: remove",
         ])

@@ -144,7 +144,7 @@ async fn errors_of_all(node: &HttpNode, token: &SecretString) -> Vec<(&'static s
         node.autopilot_state(token),
         node.save_snapshot(token, &to, &SilentMeter),
         node.restore_snapshot(token, &from, &SilentMeter, &armed),
-        node.raw_length(token, "core/mounts"),
+        node.read_raw(token, "core/mounts"),
         node.read(token, "secret/data/app"),
         node.read_with(token, "secret/data/app", &[("version", "2")]),
         node.list(token, "secret/metadata"),

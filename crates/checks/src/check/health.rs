@@ -2,6 +2,7 @@
 //!
 //! A check fails if clients or the data are affected now. It warns of what a later fault would cost.
 
+mod audit;
 mod members;
 mod scheduled;
 mod snapshots;
@@ -150,7 +151,7 @@ impl HealthCheck<'_> {
         super::seal::check(ctx, status, found).await?;
         self.check_unsealer(status, found).await;
         let (mut voters, mut data) = (None, Source::default());
-        let mut seen = ObservedReads::default();
+        let (mut seen, mut is_audit_loaded) = (ObservedReads::default(), false);
         if let Some(keys) = self.check_token(&serving[0].0, keys.clone(), found).await? {
             for (member, _) in &serving {
                 self.check_unseals(member, found).await;
@@ -166,6 +167,8 @@ impl HealthCheck<'_> {
                 .check_mounts(&serving[0].0, &keys, data.namespaces, found)
                 .await;
             found.or_unknown(MOUNTS, asked);
+            let compared = self.check_audit(&serving, &keys, found).await;
+            is_audit_loaded = found.or_unknown(audit::AUDIT, compared) == Some(true);
         }
         if voters.unwrap_or(serving.len()) > 1 {
             reads::check_cluster(ctx, &status.version, &seen, found).await?;
@@ -178,7 +181,12 @@ impl HealthCheck<'_> {
         let [land, schedule] = [land, "backup --schedule"].map(self.command);
         let (first, scheduler) = (ctx.first()?, ctx.platform.scheduler());
         if let Some(platform) = ctx.platform.surroundings() {
-            found.extend(platform.inspect_health(&land, &schedule).await?);
+            let mut around = platform.inspect_health(&land, &schedule).await?;
+            // That check knows only the stanzas.
+            around.retain(|it| {
+                is_audit_loaded || it.id != "raft-audit" || it.status != CheckStatus::Pass
+            });
+            found.extend(around);
         } else if let Some(timer) = scheduler.and_then(|it| it.check_timer(&first, &schedule)) {
             scheduled::check_host_schedule(timer, keys, found).await?;
         } else {

@@ -1,10 +1,13 @@
-//! Checks what the next start of a server on Raft reads, and the running one has not.
+//! Checks what the next start of a server reads, and the running one has not.
+
+use std::collections::BTreeMap;
 
 use super::Findings;
 use crate::context::{Context, Keys, Request, Result};
-use baoctl_bao::Node;
-use baoctl_core::model::{Finding, fits_tag, parse_version, quote};
+use baoctl_bao::{AuditDevice, Node};
+use baoctl_core::model::{CheckStatus, Finding, fits_tag, parse_version, quote};
 use baoctl_platform::SealStage;
+use baoctl_platform::next_start::{judge_logs, keep_files};
 
 /// Names a member whose restart would start another version. It fails for an older one.
 ///
@@ -54,6 +57,33 @@ pub(super) async fn has_unloaded_seal(ctx: &Context, findings: &mut Findings) ->
         );
     }
     Ok(is_unloaded)
+}
+
+/// Names the audit logs that a member has open, or is configured for, and could not open again.
+pub(super) async fn check_logs(
+    ctx: &Context,
+    member: &str,
+    loaded: &BTreeMap<String, AuditDevice>,
+    findings: &mut Findings,
+) -> Result<()> {
+    let declared = ctx.platform.release().await?.audit;
+    let devices = loaded.values().chain(declared.values());
+    let places = devices.filter_map(|it| it.options.get("file_path"));
+    let files = keep_files(places.map(String::as_str));
+    if files.is_empty() {
+        return Ok(());
+    }
+    let mut finding = judge_logs(
+        &ctx.platform
+            .settings()
+            .find_unwritable(member, &files)
+            .await,
+    );
+    if finding.status != CheckStatus::Pass {
+        finding.message = format!("on {member}, {}", finding.message);
+        findings.add(finding);
+    }
+    Ok(())
 }
 
 /// Checks what the trial leaves out.

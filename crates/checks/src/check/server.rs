@@ -9,7 +9,7 @@ use indicatif::{HumanBytes, HumanDuration};
 use self::audit::check_audit;
 use super::engines::check_engines;
 use super::keys::{TOKEN, check_keys};
-use super::{Findings, other_cluster, reachable, stopped_server};
+use super::{Findings, next_start, other_cluster, reachable, stopped_server};
 use crate::context::{Context, OtherCluster, Result, SourceServer, observe_source_server};
 use baoctl_bao::SealStatus;
 use baoctl_core::model::StorageKind;
@@ -45,12 +45,14 @@ pub(super) async fn check(
              their entries afterwards. It stops the source instead of sealing it, which may take longer",
             "set BAO_TOKEN, or run `bao login`: `baoctl docs keys` says which rights the token needs",
         );
+        next_start::check_logs(ctx, &first, &[].into(), findings).await?;
         return Ok(Some(status));
     }
     let Some(configuration) = check_keys(ctx, findings, &first, status.t, &[]).await? else {
         return Ok(None);
     };
     check_audit(ctx, &status, &configuration.audit, findings).await?;
+    next_start::check_logs(ctx, &first, &configuration.audit, findings).await?;
     let configured = ctx.platform.release().await?.version;
     check_engines(findings, &configured, &configuration);
     Ok(Some(status))

@@ -85,16 +85,19 @@ impl ServerSettings for KubernetesPlatform {
             read_audit(node, keys).await?,
         );
         let files = list_written(&body, &loaded);
-        let files: Vec<&str> = files.iter().map(String::as_str).collect();
-        let shell = Shell::new(&self.cluster, node.name(), &self.layout.container);
-        let printed = if files.is_empty() {
-            Ok(Vec::new())
-        } else {
-            shell.run(FIND_UNWRITABLE, &files).await
-        };
-        let unwritable = printed.map(|it| String::from_utf8_lossy(&it).into_owned());
+        let unwritable = self.find_unwritable(node.name(), &files).await;
         let load = "take the stanza out of the release until the run is over";
         Ok(vec![check_audit(&body, &loaded, &unwritable, load)])
+    }
+
+    async fn find_unwritable(&self, member: &str, files: &[String]) -> Result<String> {
+        if files.is_empty() {
+            return Ok(String::new());
+        }
+        let files: Vec<&str> = files.iter().map(String::as_str).collect();
+        let shell = Shell::new(&self.cluster, member, &self.layout.container);
+        let printed = shell.run(FIND_UNWRITABLE, &files).await?;
+        Ok(String::from_utf8_lossy(&printed).into_owned())
     }
 
     fn is_manual(&self) -> bool {

@@ -27,7 +27,7 @@ pub enum Protection {
     /// The kernel lets the servers connect only to these ports, their own.
     Sandbox {
         ports: Vec<u16>,
-        /// True if the seal needs the network. The scratch server, which has no mounts, then gets it.
+        /// True if the seal needs the network. The scratch server, whose mounts are empty, then gets it.
         #[serde(default)]
         has_remote_seal: bool,
     },

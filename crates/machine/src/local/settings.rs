@@ -1,16 +1,21 @@
 //! Changes the seal of the local servers. Their version is that of their program.
 
 use std::path::Path;
+use std::process::Command;
 
 use async_trait::async_trait;
 use serde_json::Value;
 
+use super::machine::Machine;
 use super::platform::LocalPlatform;
+use baoctl_bao::{Keys, Node};
 use baoctl_core::journal::Armed;
 use baoctl_core::model::{Finding, Meter};
+use baoctl_core::program;
+use baoctl_platform::next_start::{FIND_UNWRITABLE, judge_logs, keep_files};
 use baoctl_platform::settings::{PlannedText, keep, name_of};
 use baoctl_platform::{
-    NewSeal, Platform, Result, ServerChange, ServerSettings, SwitchPlan, TransitAccess,
+    NewSeal, Platform, Result, ServerChange, ServerSettings, SwitchPlan, TransitAccess, refused,
 };
 
 impl LocalPlatform {
@@ -29,6 +34,31 @@ impl ServerSettings for LocalPlatform {
 
     async fn inspect_for(&self, _: &ServerChange, _: bool) -> Result<Vec<Finding>> {
         self.inspect().await
+    }
+
+    async fn inspect_next_start(
+        &self,
+        _: &ServerChange,
+        node: &dyn Node,
+        _: &Keys,
+        out: Option<&Path>,
+    ) -> Result<Vec<Finding>> {
+        let devices = self.topology().audit.clone();
+        let places = devices
+            .values()
+            .filter_map(|it| it.options.get("file_path"));
+        let files = keep_files(places.map(String::as_str));
+        let unwritable = self.find_unwritable(node.name(), &files).await;
+        Ok(Vec::from_iter(
+            out.is_none().then(|| judge_logs(&unwritable)),
+        ))
+    }
+
+    async fn find_unwritable(&self, member: &str, files: &[String]) -> Result<String> {
+        let mut command = Command::new("sh");
+        command.args(["-c", FIND_UNWRITABLE, "sh"]).args(files);
+        command.current_dir(self.files(member)?.directory());
+        program::run(&mut command, &[]).map_err(|error| refused!("`sh` failed: {error}"))
     }
 
     fn is_manual(&self) -> bool {

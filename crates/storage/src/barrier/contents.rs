@@ -9,7 +9,7 @@ use super::offline::{
     CHILDREN, SEAL, decode, is_of_mount_table, list_rows, split_namespace, table_name, text,
 };
 use super::{Barrier, KEYRING, UNSEAL_KEYS};
-use crate::key::TEMP_SUFFIX;
+use crate::key::{TEMP_SUFFIX, reveal};
 use crate::{PLUGIN_CATALOG, Result, SnapshotReader};
 
 /// The entries that the seal or the root key encrypts, and no data key.
@@ -42,10 +42,11 @@ pub struct SnapshotContents {
 }
 
 impl SnapshotContents {
-    /// Reads a snapshot once, and keeps no secret.
+    /// Reads a snapshot or its inert copy once, and keeps no secret.
     pub fn read(snapshot: &Path, barrier: &Barrier) -> Result<Self> {
         let (mut found, mut tables) = (Self::default(), CoreTables::default());
         SnapshotReader::open(snapshot)?.for_each(|key, value| {
+            let key = &*reveal(key);
             let plain = barrier.decrypt_entry(key, value).ok();
             tables.add(key, plain.as_ref().map(|it| it.as_slice()));
             if plain.is_some() {

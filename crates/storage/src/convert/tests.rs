@@ -97,27 +97,27 @@ fn conversion_reports_its_counts_and_digests() {
 }
 
 #[test]
-fn inert_copy_has_no_mounts_and_leases() {
+fn inert_copy_has_the_tables_but_no_data_of_mounts_and_no_leases() {
     let case = Case::new(&SAMPLE);
     let mut options = case.options();
     options.filter = EntryFilter::Inert;
-    assert_eq!(case.convert(&options).unwrap().entries, 4);
+    case.convert(&options).unwrap();
     let keys: Vec<String> = case.pairs().into_iter().map(|(key, _)| key).collect();
     assert_eq!(
         keys,
         [
+            "LOGICAL/u/k",
             "core/keyring",
+            "core/mounts",
             "core/mountsx",
             "core/seal-config",
-            "logical/u/k"
         ]
     );
     for key in [
-        "core/mounts/u",
-        "core/local-auth",
         "core/local-audit/u",
-        "core/namespaces/n",
+        "core/plugin-catalog/secret/aws",
         "sys/expire/token/x/y",
+        "namespaces/n/sys/expire/id/x",
         "core/leader/u",
         "core/initialize-lock",
         "core/lock",

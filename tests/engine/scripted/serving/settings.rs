@@ -64,6 +64,10 @@ impl ServerSettings for ScriptedPlatform {
         Ok(Vec::new())
     }
 
+    async fn find_unwritable(&self, _: &str, _: &[String]) -> Result<String> {
+        Ok(String::new())
+    }
+
     fn is_manual(&self) -> bool {
         false
     }

@@ -15,6 +15,7 @@ pub(super) mod jobs;
 pub(super) mod key_files;
 pub(super) mod keys;
 pub mod last_writes;
+mod lead_failure;
 pub(super) mod live_copy;
 pub mod lost_writes;
 pub(super) mod made_token;

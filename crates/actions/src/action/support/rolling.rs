@@ -4,13 +4,14 @@
 //! a member's state comes from `sys/leader`.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::auto_unseal::await_own_unseal;
 use super::cluster::{await_status, give_shares, voter_processes};
+use super::lead_failure::{LOG_LINES, LeadWatch, find_failure_to_lead};
 use super::opening::check_shares_are_valid;
 use super::voters::await_applied_index;
 use crate::action::prelude::*;
@@ -23,15 +24,6 @@ use baoctl_platform::{SealStage, ServerChange};
 pub const OUTDATED: &str = "outdated.json";
 const LIMIT: Duration = Duration::from_mins(1);
 const PAUSE: Duration = Duration::from_millis(100);
-/// Time without a leader after which the logs are read. It covers an election.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// The server's words when it has won an election and cannot become active. Source: `vault/ha.go`.
-const FAILS_TO_LEAD: [&str; 4] = [
-    "post-unseal setup failed",
-    "cluster setup failed",
-    "seal migration error",
-    "error performing key upgrades",
-];
 
 /// What a member is doing, in the order in which the members are restarted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,12 +59,10 @@ pub fn has_remote_voters(ctx: &Context) -> bool {
 }
 
 /// Returns the last line in which a member says why it cannot lead.
-async fn find_failure_to_lead(ctx: &Context) -> Option<String> {
+async fn read_failure_to_lead(ctx: &Context) -> Option<String> {
     for member in ctx.platform.members() {
-        let log = ctx.read_log(&member, 200).await;
-        let is_failure = |line: &&String| FAILS_TO_LEAD.iter().any(|it| line.contains(it));
-        if let Some(line) = log.iter().rfind(is_failure) {
-            return Some(format!("{member}: {}", line.trim()));
+        if let Some(line) = find_failure_to_lead(&ctx.read_log(&member, LOG_LINES).await) {
+            return Some(format!("none leads; {member}: {line}"));
         }
     }
     None
@@ -82,7 +72,7 @@ async fn find_failure_to_lead(ctx: &Context) -> Option<String> {
 ///
 /// A member that fails to lead again during the wait ends it, with the line of its log.
 pub async fn await_spokesman(ctx: &Context) -> Result<String> {
-    let (began, first_failure) = (Instant::now(), OnceLock::new());
+    let watch = LeadWatch::start();
     let observe = async || {
         if let Some(leader) = ctx.find_leader().await {
             return Ok(Readiness::Ready(leader));
@@ -91,20 +81,10 @@ pub async fn await_spokesman(ctx: &Context) -> Result<String> {
         if has_remote_voters(ctx) && !ctx.node(&first)?.leader().await?.leader_address.is_empty() {
             return Ok(Readiness::Ready(first));
         }
-        if began.elapsed() < PATIENCE {
-            return Ok(Readiness::NotYet("none leads".to_owned()));
-        }
-        // Each read of a log is a call of the platform.
-        tokio::time::sleep(5 * PAUSE).await;
-        let failure = find_failure_to_lead(ctx).await;
-        let is_new = *first_failure.get_or_init(|| failure.clone()) != failure;
-        let hint = || ctx.platform.diagnosis_hint(&first);
-        let last = format!("none leads; {}", failure.unwrap_or_else(hint));
-        if !is_new {
-            return Ok(Readiness::NotYet(last));
-        }
-        let (what, after) = ("a leader".to_owned(), began.elapsed());
-        Err(Error::Stuck { what, last, after })
+        let seen = format!("none leads; {}", ctx.platform.diagnosis_hint(&first));
+        watch
+            .judge("a leader", seen, read_failure_to_lead(ctx))
+            .await
     };
     ctx.wait_for("a leader", LIMIT, PAUSE, observe).await
 }

@@ -1,16 +1,15 @@
 //! The trial restore of a copy on a scratch node, opened with the old keys or the seal.
 //!
-//! The copy is inert: it has no mounts, auth methods, audit devices or leases, so that the node
-//! revokes and rotates nothing.
+//! The copy is inert: the node loads the real tables, but finds no data of a mount, no audit device
+//! and no lease. So it revokes and rotates nothing.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use futures_util::{TryStreamExt, stream};
-
 use super::cluster::{await_status, unseal_node};
 use super::data_keys::data_key_fingerprints;
+use super::lead_failure::{LOG_LINES, LeadWatch, find_failure_to_lead};
 use super::made_token::keep_made_token;
 use super::opening::{has_retired_key, read_file};
 use super::run_files::{STORE_SNAPSHOT, convert_options, open_run_file};
@@ -21,13 +20,10 @@ use super::stopwatch::Stopwatch;
 use crate::action::prelude::*;
 use baoctl_bao::{Health, Node};
 use baoctl_core::files::remove_file;
-use baoctl_core::model::Unit;
 use baoctl_platform::ScratchOptions;
-use baoctl_storage::key_index::KeyIndex;
+use baoctl_storage::barrier::contents::SnapshotContents;
 use baoctl_storage::{DataSource, EntryFilter, SnapshotReader, SourceState};
 
-/// Entries that are decrypted at the same time.
-const PARALLEL_READS: usize = 16;
 /// Pods that end during an outage without a token: the source, and the helper beside its volume.
 const STOPS_WITHOUT_TOKEN: f64 = 2.0;
 /// Age up to which a trial is valid.
@@ -36,20 +32,6 @@ const STOPS_WITHOUT_TOKEN: f64 = 2.0;
 const MAX_AGE: Duration = Duration::from_hours(12);
 /// Age from which a resumed run repeats the trial. It leaves time to reach the seal.
 const REPEAT_AGE: Duration = Duration::from_hours(11);
-/// Entries outside the barrier, and one that the raw endpoint answers with a 400.
-const UNREADABLE: [&str; 9] = [
-    "core/cluster/local/info",
-    // Of HashiCorp Vault.
-    "core/cluster/local/name",
-    "core/hsm/barrier-unseal-keys",
-    "core/keyring",
-    "core/raft/tls",
-    // These two stay behind when an auto-unseal is migrated to a Shamir seal.
-    "core/recovery-config",
-    "core/recovery-key",
-    "core/seal-config",
-    "core/shamir-kek",
-];
 
 /// The data of a trial restore.
 pub enum TrialData {
@@ -117,11 +99,36 @@ pub async fn run_trial_restore(
     timings: Timings,
     armed: &Armed,
 ) -> Result<FinishedTrial> {
-    let restored = open_on_scratch_node(ctx, data, raft_tls, timings, armed).await;
+    let restored = match open_on_scratch_node(ctx, data, raft_tls, timings, armed).await {
+        Err(error) => Err(explain_failure(ctx, error).await),
+        restored => restored,
+    };
     let discarded = ctx.platform.discard_scratch(armed).await;
     let restored = restored?;
     discarded?;
     Ok(restored)
+}
+
+/// Says what it means for a source that serves if the scratch node opens its data, and cannot lead.
+async fn explain_failure(ctx: &Context, error: Error) -> Error {
+    let is_served = ctx.origin().is_served() && !ctx.state.is_in_outage();
+    let has_cause = error.is_transient() || error.remedy() == Remedy::RollBack;
+    if !is_served || has_cause || matches!(error, Error::WrongKey { .. }) {
+        return error;
+    }
+    let Some(line) = read_failure_to_lead(ctx).await else {
+        return error;
+    };
+    let why = format!(
+        "no server can lead on the stored data: {line}. Do not restart or seal the source, which serves from memory. \
+         Let it write its tables again, then start a new run: `baoctl docs damaged-data`"
+    );
+    Error::with_remedy(Remedy::RollBack, why)
+}
+
+async fn read_failure_to_lead(ctx: &Context) -> Option<String> {
+    let log = ctx.platform.scratch_log(LOG_LINES).await.ok()?;
+    find_failure_to_lead(&log).map(str::to_owned)
 }
 
 /// Undoes a trial that was interrupted.
@@ -420,52 +427,42 @@ pub async fn convert_copy(
 
 /// Waits until the scratch node is active.
 pub async fn await_scratch_leader(ctx: &Context, node: &dyn Node) -> Result<()> {
+    let (what, watch) = ("the scratch node to lead", LeadWatch::start());
     let observe = async || {
-        Ok(match node.health().await {
-            Ok(Health::Active) => Readiness::Ready(()),
+        let seen = match node.health().await {
+            Ok(Health::Active) => return Ok(Readiness::Ready(())),
             // A node with a new seal answers so until it leads and has migrated the data.
-            Err(error) if error.status() == Some(500) => Readiness::NotYet(error.to_string()),
-            other => Readiness::NotYet(format!("{:?}", other?).to_lowercase()),
-        })
+            Err(error) if error.status() == Some(500) => error.to_string(),
+            other => format!("{:?}", other?).to_lowercase(),
+        };
+        watch.judge(what, seen, read_failure_to_lead(ctx)).await
     };
     let (limit, pause) = (Duration::from_mins(1), Duration::from_millis(25));
-    let what = "the scratch node to lead";
     ctx.wait_for(what, limit, pause, observe).await
 }
 
-/// Reads every entry through the barrier, and returns how many there are.
+/// Decrypts every entry of the copy with the data keys of the scratch node, and returns their number.
+///
+/// It is 0 if the keyring has a format that baoctl does not know.
 async fn decrypt_entries(
     ctx: &Context,
     node: &dyn Node,
     token: &SecretString,
-    snapshot: PathBuf,
+    copy: PathBuf,
 ) -> Result<u64> {
-    let keys = blocking(move || -> Result<_> {
-        let mut keys = KeyIndex::default();
-        SnapshotReader::open(&snapshot)?.for_each(|key, _| {
-            if UNREADABLE.contains(&key) {
-                Ok(())
-            } else {
-                keys.push(key, ())
-            }
-        })?;
-        Ok(keys)
-    })
-    .await?;
-    let count = keys.len() as u64;
-    ctx.meter.total(Unit::Entries, count);
-    stream::iter(keys.keys().map(Ok::<_, Error>))
-        .try_for_each_concurrent(PARALLEL_READS, |key| async move {
-            let length = node.raw_length(token, &key).await?;
-            ctx.meter.advance(Unit::Entries, 1);
-            ensure!(
-                length.is_some(),
-                "the entry {key} is in the copy, but the scratch node does not find it"
-            );
-            Ok(())
-        })
-        .await?;
-    Ok(count)
+    let file = read_file(ctx, copy.clone()).await?;
+    let Some(barrier) = read_data_keys(node, token, &file).await? else {
+        return Ok(0);
+    };
+    let found = blocking(move || SnapshotContents::read(&copy, &barrier)).await?;
+    ensure!(
+        found.damaged.is_empty(),
+        Remedy::RollBack,
+        "the keys open the data, but {}. Write it again or put its file back, then start a new run: \
+         `baoctl docs damaged-data`",
+        describe_damage(&found.damaged)
+    );
+    Ok(found.decrypted)
 }
 
 /// Returns the Raft TLS keyring of the trial; `None` if it got none.

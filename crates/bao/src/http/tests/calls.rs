@@ -349,7 +349,8 @@ async fn raw_entry_is_read_as_decrypted_and_its_key_is_escaped() {
     for (value, length) in [("", 0), ("YQ==", 1), ("YWJj", 3)] {
         let (server, node) = saying(200, json!({"data": {"value": value}})).await;
         let key = "logical/5f-3a/weird name?x#y%z+é";
-        assert_eq!(node.raw_length(&token(), key).await.unwrap(), Some(length));
+        let read = node.read_raw(&token(), key).await.unwrap();
+        assert_eq!(read.unwrap().len(), length);
         assert_eq!(
             sent(&server).await,
             "GET /v1/sys/raw/logical/5f-3a/weird%20name%3Fx%23y%25z%2B%C3%A9?encoding=base64&compressed=false \
@@ -357,7 +358,7 @@ async fn raw_entry_is_read_as_decrypted_and_its_key_is_escaped() {
         );
     }
     let (_server, node) = saying(404, json!({"errors": []})).await;
-    assert_eq!(node.raw_length(&token(), "core/x").await.unwrap(), None);
+    assert_eq!(node.read_raw(&token(), "core/x").await.unwrap(), None);
 }
 
 #[tokio::test]

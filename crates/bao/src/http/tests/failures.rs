@@ -75,14 +75,14 @@ async fn malformed_response_is_an_error_and_is_not_retried() {
             node.seal_status().await.unwrap_err(),
             node.init(1, 1, &armed()).await.unwrap_err(),
             node.mounts(&token()).await.unwrap_err(),
-            node.raw_length(&token(), "core/x").await.unwrap_err(),
+            node.read_raw(&token(), "core/x").await.unwrap_err(),
         ] {
             assert!(matches!(error, Error::Malformed { .. }), "{error}");
         }
         assert_eq!(server.received_requests().await.unwrap().len(), 4);
     }
     let (_server, node) = saying(200, json!({"data": {"value": "no base64!"}})).await;
-    let error = node.raw_length(&token(), "core/x").await.unwrap_err();
+    let error = node.read_raw(&token(), "core/x").await.unwrap_err();
     assert!(
         error.to_string().ends_with("the value is not base64"),
         "{error}"
@@ -110,7 +110,7 @@ async fn each_call_times_out_after_its_own_deadline() {
         (call, node.health().await.unwrap_err()),
         (call, node.mounts(&token()).await.unwrap_err()),
         (call, node.read(&token(), "a/b").await.unwrap_err()),
-        (call, node.raw_length(&token(), "a/b").await.unwrap_err()),
+        (call, node.read_raw(&token(), "a/b").await.unwrap_err()),
         (
             call,
             node.write(&token(), "a", &body, &armed())

@@ -82,7 +82,7 @@ async fn unparsable_response_is_not_quoted_in_errors() {
             node.policies(&token).await.map(drop),
             node.raft_configuration(&token).await.map(drop),
             node.autopilot_state(&token).await.map(drop),
-            node.raw_length(&token, "core/x").await.map(drop),
+            node.read_raw(&token, "core/x").await.map(drop),
         ] {
             let error = error.unwrap_err();
             clean("parse", &format!("{error} {error:?}"));

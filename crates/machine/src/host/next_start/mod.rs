@@ -87,7 +87,11 @@ pub(super) fn check_log_volumes(
 }
 
 /// Runs a script on some files with the user, the groups and the mounts of the running server.
-fn run_as_server(server: &Installation, script: &str, files: &[String]) -> Result<String> {
+pub(super) fn run_as_server(
+    server: &Installation,
+    script: &str,
+    files: &[String],
+) -> Result<String> {
     let unseen = || refused!("cannot find the server's process");
     let (user, group) = server.setup.process.owner.ok_or_else(unseen)?;
     let (program, flags) = match &server.runner {
