@@ -52,12 +52,13 @@ fn expect_refused(deployed: Result<(), String>, words: &str) -> String {
 
 pub fn old_values_fail_and_the_saved_ones_deploy() -> Figures {
     let (release, helm) = (Release::install("guard", PLAIN), &cluster().helm);
-    let moved = release.run(&release.with_consent(&DIRECT)).expect(0);
+    let asked = release.run(&[&DIRECT[..], &["--yes"]].concat()).expect(3);
     assert!(
-        moved.text.contains("then refuses the old values"),
+        asked.text.contains("then refuses the old values"),
         "{}",
-        moved.text
+        asked.text
     );
+    let moved = release.run(&release.with_consent(&["resume"])).expect(0);
     assert!(
         moved
             .finished("guard-release")
