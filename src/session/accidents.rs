@@ -8,7 +8,7 @@ use super::{Chain, ChainRun, OpenTarget, RunOptions, RunSession};
 use baoctl_checks::check;
 use baoctl_checks::context::{
     Achievement, Context, Cure, Keys, Problem, Request, Result, Survey, diagnose, fact,
-    is_set_back, read_keys_file,
+    find_set_back, read_keys_file,
 };
 use baoctl_core::event::Fanout;
 use baoctl_core::model::{Failure, StorageKind};
@@ -31,15 +31,12 @@ impl OpenTarget {
             self.platform.release().await?.replicas,
             self.survey(chain, &RunOptions::default()),
         );
-        let Some(repairs) = self.platform.repairs() else {
+        let Some(plan) = Box::pin(find_set_back(&ctx)).await? else {
             return Ok(own);
         };
-        if !is_set_back(&ctx).await? {
-            return Ok(own);
-        }
         let last = chain.list_in_force().next_back().and_then(|it| it.voters);
-        let on_raft = repairs.plan_return_to_raft().await?.replicas;
-        Ok(on_raft
+        Ok(plan
+            .replicas
             .or(last.filter(|_| self.platform.has_controller()))
             .unwrap_or(own))
     }

@@ -101,6 +101,7 @@ pub const SHARED: &[Case] = cases![
     platform::full_platform_behaviour,
     repair::damaged_store_and_two_lost_disks_are_repaired,
     repair::full_old_values_are_named_and_repaired_also_after_a_restart,
+    repair::full_old_replicas_seal_and_tag_are_named_and_repaired,
     repair::full_repair_needs_the_scheduled_snapshots_or_a_flag,
     repair::full_second_cluster_of_a_job_is_given_up_for_the_last_real_store,
     repair::full_run_continues_after_the_repair_of_its_first_volume,

@@ -180,6 +180,73 @@ pub fn full_old_values_are_named_and_repaired_also_after_a_restart() -> Figures 
     Figures::default()
 }
 
+pub fn full_old_replicas_seal_and_tag_are_named_and_repaired() -> Figures {
+    let overlays = &["ha-raft"];
+    let release = Release::install("repair-later-values", Kind { overlays, ..PLAIN });
+    await_serving(&release);
+    let chart = cluster().chart.to_str().unwrap();
+    let deploy = |flags: &[&str]| {
+        let upgrade = ["upgrade", "openbao", chart, "-n", &release.namespace];
+        cluster().helm(&[&upgrade[..], flags].concat());
+    };
+    let repair = |old: &str| {
+        let named = format!("the release was set back to {old} by revision");
+        wait_for(&named, || release.run(&["check"]).text.contains(&named));
+        repair_as_printed(&release, "save the values of revision");
+    };
+    deploy(&["--reuse-values", "--set=server.ha.replicas=1"]);
+    repair("1 member");
+
+    let file = |name: &str| release.directory.path().join(name).display().to_string();
+    let (seal, keys, before) = (file("seal.hcl"), file("keys.json"), file("before.yaml"));
+    let values = [
+        "get",
+        "values",
+        "openbao",
+        "-o=yaml",
+        "-n",
+        &release.namespace,
+    ];
+    std::fs::write(&before, cluster().helm(&values)).unwrap();
+    let share = r#"-o=go-template={{index .data "unseal-key" | base64decode}}"#;
+    let share = release.kubectl(&["get", "secret/openbao-unseal", share]);
+    std::fs::write(
+        &keys,
+        json!({"unseal_keys_b64": [share], "root_token": release.token}).to_string(),
+    )
+    .unwrap();
+    std::fs::write(&seal, crate::rolling::STATIC).unwrap();
+    let key = format!("--from-literal=SEAL_KEY={}", "k".repeat(32));
+    release.kubectl(&["create", "secret", "generic", "seal", &key]);
+    run(
+        &release,
+        &[
+            "migrate-seal",
+            "--seal",
+            &seal,
+            "--seal-secret=seal",
+            "--keys-file",
+            &keys,
+        ],
+    );
+    deploy(&["--reset-values", "-f", &before]);
+    release.kubectl(&["delete", "pod", "--wait=false", "-l=component=server"]);
+    wait_for("the outage", || {
+        release
+            .members()
+            .iter()
+            .all(|it| release.health_status(it).is_none())
+    });
+    repair("the `shamir` seal");
+
+    run(&release, &crate::rolling::UPGRADE);
+    deploy(&["--reuse-values", "--set=server.image.tag=2.6.2"]);
+    release.kubectl(&["delete", "pod", "-l=component=server"]);
+    repair("OpenBao 2.6.2");
+    crate::rolling::expect_each(&release, "version", &json!("2.7.2"));
+    Figures::default()
+}
+
 /// Two volumes are lost. Then a Job initialises the first member, and overwrites the unseal Secret.
 pub fn full_second_cluster_of_a_job_is_given_up_for_the_last_real_store() -> Figures {
     let release = Release::install("repair-second-cluster", PLAIN);

@@ -5,11 +5,15 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 
+use super::pods::probe::{template_image, version_of_image};
+use super::release::revisions::RevisionOnRaft;
 use super::volume::job_files::JobFile;
 use super::{DriverKind, KubernetesPlatform};
 use baoctl_core::journal::Armed;
 use baoctl_core::model::Meter;
-use baoctl_platform::{Backups, Platform, RaftFiles, Repairs, Result, ReturnToRaft, refused};
+use baoctl_platform::{
+    Backups, NewSeal, Platform, RaftFiles, RaftRevision, Repairs, Result, ReturnToRaft, refused,
+};
 
 #[async_trait]
 impl Repairs for KubernetesPlatform {
@@ -55,30 +59,58 @@ impl Repairs for KubernetesPlatform {
     }
 
     async fn plan_return_to_raft(&self) -> Result<ReturnToRaft> {
-        let mut plan = ReturnToRaft {
-            cause: format!("a change of ConfigMap {}", self.config_source.object),
-            task: "give the release its configuration on Raft again, in Git or whatever has applied this one".to_owned(),
-            ..ReturnToRaft::default()
-        };
-        if let Some(found) = Box::pin(self.find_revision_on_raft()).await? {
-            let (number, values) = (found.number, self.helm.values_command(Some(found.number)));
-            plan.cause = format!("revision {} of helm", found.next);
-            plan.replicas = Some(found.replicas);
-            plan.task = format!(
-                "save the values of revision {number} in Git or whatever has applied the old ones: `{values}`"
-            );
-            // Flux would apply its own values again at once.
-            let call = self.helm.rollback_command(&number.to_string());
-            plan.call = (self.driver == DriverKind::Helm).then_some(call);
-        }
-        Ok(plan)
+        let last = Box::pin(self.list_revisions_on_raft())
+            .await?
+            .into_iter()
+            .next();
+        Ok(match last.filter(|it| it.next.is_some()) {
+            Some(found) => self.plan_return_to(&found),
+            None => ReturnToRaft {
+                cause: format!("a change of ConfigMap {}", self.config_source.object),
+                task: "give the release its configuration on Raft again, in Git or whatever has applied this one".to_owned(),
+                ..ReturnToRaft::default()
+            },
+        })
     }
 
-    async fn return_to_raft(&self, armed: &Armed) -> Result<()> {
-        let found = Box::pin(self.find_revision_on_raft()).await?;
-        let found = found.ok_or_else(|| refused!("helm has no revision on Raft"))?;
-        let returned = Box::pin(self.roll_back_revision(found.number, armed)).await;
+    async fn list_raft_revisions(&self) -> Result<Vec<RaftRevision>> {
+        let describe = |it: &RevisionOnRaft| {
+            Ok(RaftRevision {
+                replicas: it.release.spec().replicas,
+                version: version_of_image(template_image(&it.release.set)).unwrap_or_default(),
+                seal: NewSeal::in_force(&it.release.config)?.kind,
+                plan: self.plan_return_to(it),
+            })
+        };
+        let all = Box::pin(self.list_revisions_on_raft()).await?;
+        all.iter().map(describe).collect()
+    }
+
+    async fn return_to_raft(&self, plan: &ReturnToRaft, armed: &Armed) -> Result<()> {
+        let revision = plan
+            .revision
+            .ok_or_else(|| refused!("helm has no revision on Raft"))?;
+        let returned = Box::pin(self.roll_back_revision(revision, armed)).await;
         self.volumes.set_data_path(self.server_config().await?.path);
         returned
+    }
+}
+
+impl KubernetesPlatform {
+    fn plan_return_to(&self, found: &RevisionOnRaft) -> ReturnToRaft {
+        let (number, values) = (found.number, self.helm.values_command(Some(found.number)));
+        let call = self.helm.rollback_command(&number.to_string());
+        ReturnToRaft {
+            old_value: None,
+            seal: None,
+            revision: Some(number),
+            cause: format!("revision {} of helm", found.next.unwrap_or(number)),
+            replicas: Some(found.release.spec().replicas),
+            // Flux would apply its own values again at once.
+            call: (self.driver == DriverKind::Helm).then_some(call),
+            task: format!(
+                "save the values of revision {number} in Git or whatever has applied the old ones: `{values}`"
+            ),
+        }
     }
 }

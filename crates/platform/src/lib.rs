@@ -48,7 +48,7 @@ pub use release::{
     AUTOPILOT_INTERVAL, ClientService, ClusterRelease, LEAST_PEERS, PreviousRelease, RaftSwitch,
     Release, ReleaseChange, ReleaseControl, SwitchPlan, describe_unseal, find_auto_seal,
 };
-pub use repairs::{RaftFiles, Repairs, ReturnToRaft};
+pub use repairs::{RaftFiles, RaftRevision, Repairs, ReturnToRaft};
 pub use rollback::RollbackKeeper;
 pub use schedule::{Schedule, ScheduledJob, Scheduler};
 pub use scratch::{ScratchOptions, ScratchServer, StartedScratch, TriedTarget};

@@ -57,10 +57,16 @@ impl Drop for RaftFiles {
     }
 }
 
-/// The way from a release that has its old storage again to the one on Raft.
+/// The way from a release that has old values again to the one that its data needs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ReturnToRaft {
+    /// What it was set back to, if it is still on Raft: `1 member`.
+    pub old_value: Option<String>,
+    /// The revision to return to, if the platform numbers them.
+    pub revision: Option<u64>,
+    /// The type of the seal that it returns to, if it is still on Raft.
+    pub seal: Option<String>,
     /// What has set it back.
     pub cause: String,
     /// The members that it had on Raft, if the platform knows that.
@@ -69,6 +75,17 @@ pub struct ReturnToRaft {
     pub call: Option<String>,
     /// What the operator has to change, so that it does not happen again.
     pub task: String,
+}
+
+/// What the members of a revision on Raft start with.
+#[derive(Debug, Clone)]
+pub struct RaftRevision {
+    pub replicas: u32,
+    pub version: String,
+    /// The type of the seal.
+    pub seal: String,
+    /// How the release returns to it.
+    pub plan: ReturnToRaft,
 }
 
 /// The parts of a platform that a survey and a repair need.
@@ -105,6 +122,10 @@ pub trait Repairs: Send + Sync {
     }
     /// Says how a release that was set back to its old storage returns to Raft.
     async fn plan_return_to_raft(&self) -> Result<ReturnToRaft>;
-    /// Makes that call. Running servers stay as they are.
-    async fn return_to_raft(&self, armed: &Armed) -> Result<()>;
+    /// Lists the revisions since the release is on Raft, the one in force first. Not each platform has them.
+    async fn list_raft_revisions(&self) -> Result<Vec<RaftRevision>> {
+        Ok(Vec::new())
+    }
+    /// Makes the call of a plan. Running servers stay as they are.
+    async fn return_to_raft(&self, plan: &ReturnToRaft, armed: &Armed) -> Result<()>;
 }

@@ -7,7 +7,7 @@ use uuid::Uuid;
 
 use super::{Chain, ChainRun};
 use baoctl_checks::context::{
-    Achievement, NewCluster, RunHistory, RunInputs, Source, WaitingRun, fact,
+    Achievement, NewCluster, Request, RunHistory, RunInputs, Source, WaitingRun, fact,
 };
 use baoctl_core::journal::{self, Phase};
 
@@ -69,7 +69,12 @@ impl Chain {
             (false, false) => "resume",
         };
         let has_locked = |it: &&ChainRun| it.state.count_intents("write-migration-lock") > 0;
+        let find_version = |it: &ChainRun| match it.request()? {
+            Request::Version(version) => Some(version),
+            _ => None,
+        };
         RunHistory {
+            version: self.list_in_force().rev().find_map(find_version),
             cluster_id: finished.chain(waiting).rev().find_map(ChainRun::cluster_id),
             is_moved: self.list_in_force().next().is_some() || waiting.is_some(),
             migration: self.list_in_force().rfind(has_locked).map(|it| it.id),

@@ -143,7 +143,7 @@ impl Action for Repair {
         let first = ctx.first()?;
         Ok(match self {
             Self::Examine => calls![
-                "a release that was set back to its old storage: return it to Raft",
+                "a release that was set back to old values: return it to those that its data needs",
                 "each member: start if it is down, PUT sys/unseal if it is sealed, read its store",
                 "each member that hangs or gets no writes: restart",
             ],
@@ -173,7 +173,7 @@ impl Action for Repair {
         match self {
             Self::Examine => {
                 calls![
-                    "a release that was set back returns to Raft, and a member that hangs or gets no writes restarts",
+                    "a release that was set back gets its later values, and a member that hangs or gets no writes restarts",
                     "a leader with a broken store steps down; no store is replaced",
                 ]
             }

@@ -9,6 +9,7 @@ use crate::context::{
 };
 use baoctl_core::event::Level;
 use baoctl_core::model::{Invocation, StorageKind, parse_version};
+use baoctl_platform::config::SHAMIR;
 
 /// A cluster on Raft that may be broken, as the checks find it.
 pub(super) struct SurveyedCluster {
@@ -24,6 +25,11 @@ impl SurveyedCluster {
         let given = ctx.find_source_keys().await.ok().filter(Keys::has_token);
         let token = given.as_ref().map(|it| &it.token);
         let survey = Survey::observe(ctx, token, Duration::ZERO).await?;
+        // The members unseal themselves once the release has its seal again.
+        let seal = survey.set_back.as_ref().and_then(|it| it.seal.as_deref());
+        if let Some(kind) = seal.filter(|it| *it != SHAMIR) {
+            ctx.set_auto_seal(kind).await;
+        }
         let release = ctx.platform.release().await?;
         if survey.set_back.is_none() && !release::check_is_on_raft(&release, findings) {
             return Ok(None);
@@ -205,7 +211,10 @@ async fn check_old_storage(ctx: &Context, survey: &Survey, findings: &mut Findin
     let (id, Some(first)) = ("server-reachable", survey.members.first()) else {
         return;
     };
-    let is_set_back = survey.set_back.is_some();
+    let is_set_back = survey
+        .set_back
+        .as_ref()
+        .is_some_and(|it| it.old_value.is_none());
     if ctx.inputs.loses_writes || !is_set_back && !ctx.inputs.history.is_moved {
         return;
     }
@@ -245,7 +254,7 @@ fn check_situation(ctx: &Context, situation: &Situation, findings: &mut Findings
                 findings.warn(
                     id,
                     fault.to_string(),
-                    format!("the run returns it to Raft: {call}"),
+                    format!("the run undoes that: {call}"),
                 );
             }
             // The run tests the ports again, once each member is unsealed and listens.

@@ -90,5 +90,7 @@ pub(crate) use situation::SPARE_BYTES;
 pub use situation::{Breakage, Cure, Fault, Problem, Situation, diagnose};
 pub use source_server::{NO_FILE_STORAGE, SourceServer, lacks_file_storage, observe_source_server};
 pub use stores::{LeftBehind, VolumeStores};
-pub use survey::{ConnectionResult, FOLLOW_LIMIT, MemberSurvey, ProcessState, Survey, is_set_back};
+pub use survey::{
+    ConnectionResult, FOLLOW_LIMIT, MemberSurvey, ProcessState, Survey, find_set_back, is_set_back,
+};
 pub use unseals::{RaftLog, UNSEALED_TWICE};

@@ -2,6 +2,7 @@
 
 mod last_words;
 mod observe;
+mod old_values;
 mod set_back;
 
 use std::collections::BTreeMap;
@@ -10,7 +11,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 pub use self::observe::FOLLOW_LIMIT;
-pub use self::set_back::is_set_back;
+pub use self::set_back::{find_set_back, is_set_back};
 use baoctl_bao::{RaftServer, SealStatus, VoterState};
 use baoctl_core::model::{StorageKind, fits_tag, strip_scheme};
 use baoctl_platform::ReturnToRaft;
@@ -20,7 +21,7 @@ use baoctl_storage::StoreLabel;
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Survey {
-    /// Set if the release has its old storage again, beside the data on Raft.
+    /// Set if the release has its old storage again, or other values that the data on Raft has outgrown.
     pub(crate) set_back: Option<ReturnToRaft>,
     /// The cluster that the earlier runs of the target have left.
     pub(crate) cluster_of_runs: Option<String>,

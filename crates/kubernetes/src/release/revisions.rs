@@ -13,6 +13,7 @@ use serde_json::Value;
 
 use super::helm::{History, Revision, parse_manifest};
 use super::record::{self, RevisionValues};
+use super::target::ReleaseState;
 use crate::KubernetesPlatform;
 use crate::api::client::{Cluster, call};
 use crate::api::wait::wait_for;
@@ -23,11 +24,12 @@ use baoctl_platform::{Result, refused};
 /// Time for an earlier operation to end: its program may still run.
 const PENDING_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A revision on Raft, and the one that has replaced it.
+/// A revision on Raft.
 pub(crate) struct RevisionOnRaft {
     pub(crate) number: u64,
-    pub(crate) next: u64,
-    pub(crate) replicas: u32,
+    /// The revision that has replaced it.
+    pub(crate) next: Option<u64>,
+    pub(crate) release: ReleaseState,
 }
 
 /// What another tool than baoctl has applied last.
@@ -128,26 +130,27 @@ impl KubernetesPlatform {
         Ok(None)
     }
 
-    /// Finds the last revision on Raft, if a later one has replaced it.
-    pub(crate) async fn find_revision_on_raft(&self) -> Result<Option<RevisionOnRaft>> {
+    /// Lists the last revision on Raft, and those on Raft right before it. The newest is the first.
+    pub(crate) async fn list_revisions_on_raft(&self) -> Result<Vec<RevisionOnRaft>> {
+        let (mut found, mut next) = (Vec::new(), None);
         if !self.driver.uses_helm() {
-            return Ok(None);
+            return Ok(found);
         }
         let applied = self.list_revisions().await?.list_applied();
-        let mut next = None;
         for number in applied.into_iter().rev() {
-            let release = self.release_in(&self.read_objects(number).await?)?.spec();
+            let release = self.release_in(&self.read_objects(number).await?)?;
             if ServerConfig::parse(&release.config)?.storage == StorageKind::Raft.name() {
-                let replicas = release.replicas;
-                return Ok(next.map(|next| RevisionOnRaft {
+                found.push(RevisionOnRaft {
                     number,
                     next,
-                    replicas,
-                }));
+                    release,
+                });
+            } else if !found.is_empty() {
+                break;
             }
             next = Some(number);
         }
-        Ok(None)
+        Ok(found)
     }
 
     /// Reads the record of a revision, or else a run's copy of it; `None` if no Secret has it.

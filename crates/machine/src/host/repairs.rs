@@ -27,15 +27,15 @@ impl Repairs for HostPlatform {
         let (file, source) = (file.display(), repaired.display());
         Ok(ReturnToRaft {
             cause: format!("an edit of {file}"),
-            replicas: None,
             call: repaired
                 .exists()
                 .then(|| format!("write {file}: storage raft, as in {source}")),
             task: format!("keep `storage \"raft\"` in {file}, also in Git or whatever writes it"),
+            ..ReturnToRaft::default()
         })
     }
 
-    async fn return_to_raft(&self, _: &Armed) -> Result<()> {
+    async fn return_to_raft(&self, _: &ReturnToRaft, _: &Armed) -> Result<()> {
         let text = files::read_if_exists(&self.saved(ON_RAFT))?;
         let text = text.ok_or_else(|| refused!("no run knows the configuration on Raft"))?;
         Ok(files::replace_content(&self.configuration()?.file, &text)?)

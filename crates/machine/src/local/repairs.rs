@@ -24,10 +24,11 @@ impl Repairs for LocalPlatform {
             replicas: found.map(|it| it.1),
             call: found.map(|it| format!("return local.json to revision {}", it.0)),
             task: "keep the configuration on Raft in local.json".to_owned(),
+            ..ReturnToRaft::default()
         })
     }
 
-    async fn return_to_raft(&self, armed: &Armed) -> Result<()> {
+    async fn return_to_raft(&self, _: &ReturnToRaft, armed: &Armed) -> Result<()> {
         let found = self.topology().find_revision_on_raft();
         let (revision, _) = found.ok_or_else(|| refused!("no revision is on Raft"))?;
         let on_raft = PreviousRelease {

@@ -7,29 +7,31 @@ use tokio::time::timeout;
 use crate::action::prelude::*;
 use crate::action::support::rolling::open_server;
 use baoctl_bao::SealStatus;
+use baoctl_core::model::parse_version;
 
 /// Time for a member to start and be unsealed.
 const OPEN_LIMIT: Duration = Duration::from_mins(2);
 
-/// Gives a release that was set back its configuration on Raft. Returns the operator's task.
+/// Gives a release that was set back the values that its data needs. Returns the operator's task.
 pub(super) async fn return_to_raft(ctx: &Context, armed: &Armed) -> Result<Option<String>> {
     let Some(repairs) = ctx.platform.repairs() else {
         return Ok(None);
     };
-    if !is_set_back(ctx).await? {
+    let Some(plan) = Box::pin(find_set_back(ctx)).await? else {
         return Ok(None);
-    }
-    let (plan, first) = (repairs.plan_return_to_raft().await?, ctx.first()?);
+    };
+    let first = ctx.first()?;
     let is_down = !ctx.reports(&first, |_| true).await?;
     ctx.note(
         Level::Warn,
         format!("the release was set back by {}: {}", plan.cause, plan.task),
     );
-    let mut task = plan.task;
-    if let Err(error) = repairs.return_to_raft(armed).await {
+    let mut task = plan.task.clone();
+    if let Err(error) = repairs.return_to_raft(&plan, armed).await {
         // helm writes all that it may. Another version of the chart also changes objects outside the namespace.
         let now = ctx.platform.release().await?;
-        if now.storage != StorageKind::Raft || Some(now.replicas) != plan.replicas {
+        let is_old = now.storage != StorageKind::Raft || Some(now.replicas) != plan.replicas;
+        if is_old || Box::pin(find_set_back(ctx)).await?.is_some() {
             return Err(error.into());
         }
         ctx.note(
@@ -45,7 +47,24 @@ pub(super) async fn return_to_raft(ctx: &Context, armed: &Armed) -> Result<Optio
     if is_down && ctx.platform.has_controller() {
         ctx.platform.restart_server(&first, armed).await?;
     }
+    if plan.old_value.is_some() {
+        restart_older(ctx, armed).await?;
+    }
     Ok(Some(task))
+}
+
+/// Restarts the members that run an older version than the release has. They cannot lead.
+async fn restart_older(ctx: &Context, armed: &Armed) -> Result<()> {
+    let wanted = parse_version(&ctx.platform.release().await?.version);
+    for it in Survey::observe_servers(ctx).await?.members {
+        if it
+            .status
+            .is_some_and(|it| parse_version(&it.version) < wanted)
+        {
+            ctx.platform.restart_server(&it.member, armed).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Gives the old data the lock of its migration again, once its writes are given up and no server has it.

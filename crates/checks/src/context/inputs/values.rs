@@ -39,6 +39,9 @@ pub struct RunHistory {
     pub cluster_id: Option<String>,
     /// True if one that is in force has left this very target on Raft.
     pub is_moved: bool,
+    /// The version of the last upgrade in force.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
     /// The one in force that has written the migration lock.
     pub migration: Option<Uuid>,
     /// The unfinished run that waits for a repair.

@@ -25,7 +25,7 @@ pub struct Fault {
 /// What is wrong.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Problem {
-    /// The release is configured for its old storage again.
+    /// The release has its old storage again, or other old values.
     SetBack(ReturnToRaft),
     Down,
     /// It is down, and its store does not open.
@@ -144,7 +144,10 @@ impl Problem {
     /// Returns the check that fails for it.
     pub(crate) const fn check_id(&self) -> &'static str {
         match self {
-            Self::SetBack(_) => "release-storage",
+            Self::SetBack(ReturnToRaft {
+                old_value: None, ..
+            }) => "release-storage",
+            Self::SetBack(_) => "release-values",
             Self::Down
             | Self::DamagedStore
             | Self::Silent(_)
@@ -191,7 +194,10 @@ impl Problem {
 impl fmt::Display for Problem {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::SetBack(plan) => write!(out, "was set back to its old storage by {}", plan.cause),
+            Self::SetBack(plan) => {
+                let old = plan.old_value.as_deref().unwrap_or("its old storage");
+                write!(out, "was set back to {old} by {}", plan.cause)
+            }
             Self::Down => write!(out, "is down"),
             Self::DamagedStore => write!(out, "is down, and its store is damaged"),
             Self::Silent(error) => write!(out, "does not answer: {error}"),

@@ -10,7 +10,7 @@ use futures_util::future::{join_all, try_join_all};
 use secrecy::SecretString;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::set_back::is_set_back;
+use super::set_back::find_set_back_of;
 use super::{
     Connection, ConnectionResult, LeaderView, MemberSurvey, ProcessState, Survey, is_same_address,
 };
@@ -78,11 +78,7 @@ impl Survey {
     ) -> Result<Self> {
         let mut survey = Self::observe_members(ctx, token).await?;
         let version = ctx.platform.release().await?.version;
-        if let Some(repairs) = ctx.platform.repairs()
-            && is_set_back(ctx).await?
-        {
-            survey.set_back = Some(repairs.plan_return_to_raft().await?);
-        }
+        survey.set_back = find_set_back_of(ctx, &survey.members).await?;
         survey.newest_backup = if survey.members.iter().all(MemberSurvey::is_empty) {
             KnownBackup::find_best(ctx.platform.as_ref())
         } else {

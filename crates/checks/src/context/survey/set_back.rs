@@ -1,12 +1,36 @@
 //! Tells a release that has its old configuration again from one that was rolled back, or never moved.
 
 use super::observe::LOG_LINES;
+use super::old_values::find_old_values;
+use super::{MemberSurvey, Survey};
 use crate::context::{Context, Result, own_lock};
 use baoctl_bao::SealStatus;
 use baoctl_core::model::StorageKind;
+use baoctl_platform::ReturnToRaft;
 
 /// The words of a server that finds the migration lock.
 const LOCKED: &str = "migration in progress";
+
+/// Says how a release that has old values again returns to those that its data needs.
+pub async fn find_set_back(ctx: &Context) -> Result<Option<ReturnToRaft>> {
+    let mut members = Vec::new();
+    if ctx.platform.has_controller() {
+        members = Survey::observe_servers(ctx).await?.members;
+    }
+    find_set_back_of(ctx, &members).await
+}
+
+/// Does that for members that are observed already.
+pub(super) async fn find_set_back_of(
+    ctx: &Context,
+    members: &[MemberSurvey],
+) -> Result<Option<ReturnToRaft>> {
+    match ctx.platform.repairs() {
+        Some(repairs) if is_set_back(ctx).await? => Ok(Some(repairs.plan_return_to_raft().await?)),
+        _ if ctx.platform.release().await?.storage != StorageKind::Raft => Ok(None),
+        _ => Box::pin(find_old_values(ctx, members)).await,
+    }
+}
 
 /// True if the release is on its old storage, and the current data on Raft.
 ///
