@@ -136,7 +136,9 @@ fn resume_after_kill_asks_before_it_repeats_a_program() {
         "--runbook",
     ];
     let run = target.start(&[&args[..], &[book.to_str().unwrap()]].concat());
-    soon("the program", || began() == 1);
+    soon("the program and its id", || {
+        began() == 1 && printed(&target).contains("process ")
+    });
     run.signal(9);
     assert_eq!(run.end(), -9);
     let head = printed(&target);
