@@ -8,7 +8,7 @@ use super::reads::{choose_reads, keep_reads};
 use super::target::TargetArgs;
 use crate::session::{
     Chain, ChainRun, CommandError, Exit, OpenTarget, Result, RunSession, blocks_new_run,
-    check_no_outage, load_runbook_of, lock_run_dir,
+    check_journal_is_not_lost, check_no_outage, load_runbook_of, lock_run_dir,
 };
 use baoctl_actions::action::check_sealed_entries;
 use baoctl_actions::operation::RunKind;
@@ -78,6 +78,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     args.target.judges_set_back = !names_run;
     let opened = args.target.open_with(true, blocks_new_run, Some(members));
     let (target, chain) = opened.await?;
+    Box::pin(check_journal_is_not_lost(&target)).await?;
     let history = chain.summarize();
     if names_run || history.waiting.is_none() {
         check_no_outage(&target)?;

@@ -16,6 +16,7 @@ mod hints;
 mod inputs;
 mod keep_writes;
 mod last_keys;
+mod lost_journal;
 mod members;
 mod next_command;
 mod rehearsal;
@@ -35,6 +36,7 @@ pub use finish::describe_max_outage;
 pub(crate) use finish::show_error;
 pub(crate) use guard::{check_command, lock_run_dir};
 pub use guard::{check_no_outage, check_range, check_unlocked};
+pub(crate) use lost_journal::check_journal_is_not_lost;
 pub use members::{MemberStatus, STOPPED, contradict_journal, find_leader_of_run, observe_members};
 pub(crate) use members::{
     describe_cut_off, describe_service, find_serving, has_leader_elsewhere, observe_closed_services,

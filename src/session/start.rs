@@ -35,6 +35,7 @@ impl RunSession {
         options: RunOptions,
     ) -> Result<Self> {
         copied_run(&target)?;
+        Box::pin(super::check_journal_is_not_lost(&target)).await?;
         let mut chain = Chain::of(&target).await?;
         check_chain_unlocked(&target, &chain)?;
         let profile = operation::of(&runbook.runbook).profile();
@@ -158,6 +159,7 @@ impl RunSession {
     ) -> Result<Self> {
         check_chain_unlocked(&target, &chain)?;
         let run_dir = lock_run_dir(&target)?;
+        Box::pin(super::check_journal_is_not_lost(&target)).await?;
         chain.repair().map_err(|it| journal_error(&it, &target))?;
         // Only a flag changes the decision of an earlier process.
         if matches!(&command, RunCommand::RollBack(it) if !it.lose_writes && it.export.is_none())

@@ -3,7 +3,9 @@
 
 use std::net::TcpListener;
 
-use crate::target::{CommandOutput, MIGRATE, RESUME, TestTarget, assert_whole, baoctl, wait};
+use crate::target::{
+    CommandOutput, MIGRATE, RESUME, ROLLBACK, TestTarget, assert_whole, baoctl, wait,
+};
 use baoctl_bao::{Health, Node};
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};
@@ -180,6 +182,40 @@ fn disk_that_is_full_in_the_outage_lets_a_rollback_serve_the_source() {
 }
 
 #[test]
+fn journal_that_is_damaged_or_gone_in_the_outage_leaves_a_printed_way_out() {
+    let target = TestTarget::with_source(&["--entries=50", "--voters=1"]);
+    let until = ["--voters=1", "--until=init"];
+    target.run(&[&MIGRATE[..], &until].concat()).expect_code(9);
+    let expect_way = |words: &str| {
+        let commands: [&[&str]; 4] = [&["check"], &MIGRATE, &ROLLBACK, &RESUME];
+        let mut said = commands.map(|it| target.run(it)).into_iter();
+        for output in said.as_slice() {
+            output
+                .expect_code(5)
+                .expect_words(&["old data is intact", "`stash`", words]);
+        }
+        said.next_back().unwrap()
+    };
+    let mut bytes = std::fs::read(target.journal()).unwrap();
+    std::fs::remove_file(target.journal()).unwrap();
+    expect_way("baoctl docs roll-back-by-hand");
+
+    let end = bytes.len() - 2;
+    bytes[end - 30..end].fill(0);
+    std::fs::write(target.journal(), bytes).unwrap();
+    let said = expect_way("head -n");
+    let printed = said
+        .err
+        .lines()
+        .find_map(|it| it.strip_prefix("next:"))
+        .unwrap();
+    let (repair, _) = printed.rsplit_once("&&").unwrap();
+    let mut shell = std::process::Command::new("sh");
+    assert!(shell.args(["-c", repair]).status().unwrap().success());
+    crate::target::assert_compared_on(&target.finish(), 1);
+}
+
+#[test]
 fn journal_that_vanishes_during_the_run_is_written_again() {
     let target = TestTarget::with_source(&["--entries", "50"]);
     let route = ["--runbook=migrate-raft-direct", "--voters=1"];
@@ -187,7 +223,7 @@ fn journal_that_vanishes_during_the_run_is_written_again() {
     running.until_step("migrate");
     std::fs::remove_file(target.journal()).unwrap();
     assert_eq!(running.end(), 0);
-    let rollback = [&crate::target::ROLLBACK[..], &["--lose-writes"]].concat();
+    let rollback = [&ROLLBACK[..], &["--lose-writes"]].concat();
     target.run(&rollback).expect_code(0);
     assert_serves(&target);
 }

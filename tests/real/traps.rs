@@ -72,14 +72,17 @@ fn voter_that_was_killed_before_the_restore_is_restored_too() {
 /// A restore overwrites a live cluster.
 #[test]
 fn migration_with_a_deleted_journal_repeats_neither_init_nor_restore() {
-    for step in ["init", "restore"] {
+    for (step, words) in [
+        ("init", ["stopped halfway", "baoctl docs roll-back-by-hand"]),
+        (
+            "restore",
+            ["release-storage: fail", "release-leftover-raft: fail"],
+        ),
+    ] {
         let target = TestTarget::until(step, &[]);
         let before = wait(target.node("openbao-0").seal_status()).unwrap();
         fs::remove_file(target.journal()).unwrap();
-        target
-            .run(&MIGRATE)
-            .expect_code(5)
-            .expect_words(&["release-storage: fail", "release-leftover-raft: fail"]);
+        target.run(&MIGRATE).expect_code(5).expect_words(&words);
         let after = wait(target.node("openbao-0").seal_status()).unwrap();
         assert_eq!(before.cluster_id, after.cluster_id);
         assert!(after.initialized && after.cluster_id.is_some());
