@@ -17,8 +17,12 @@ pub fn apply_policy() {
 
 /// Lifts the guard as its guide says.
 pub fn lift(release: &Release) {
-    let objects = ["configmap/openbao-config", "statefulset/openbao"];
-    release.kubectl(&[&["label"][..], &objects, &["baoctl/guard-"]].concat());
+    let name = release.kind.fullname;
+    let (map, set) = (
+        format!("configmap/{name}-config"),
+        format!("statefulset/{name}"),
+    );
+    release.kubectl(&["label", &map, &set, "baoctl/guard-"]);
 }
 
 pub fn list_pods(release: &Release) -> String {

@@ -51,6 +51,7 @@ pub fn full_snapshot_restores_a_lost_cluster() -> Figures {
     release.verify();
 
     lose(&release);
+    crate::guard::lift(&release);
     cluster().helm(&["rollback", release.kind.name, "1", "-n", &release.namespace]);
     empty(&release, "file", &[release.member(0)]);
     let output = release.run(&release.with_consent(&restore)).expect(0);
