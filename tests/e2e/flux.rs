@@ -642,7 +642,7 @@ pub fn full_flux_cannot_deploy_the_old_values() -> Figures {
     release.kubectl(&["patch", "helmrelease/openbao", "--type=merge", resume]);
     wait_for("the refusal", || {
         let status = platform.get("helmrelease/openbao")["status"].to_string();
-        status.contains(OTHER_STORAGE) && status.contains("RetriesExceeded")
+        status.contains(OTHER_STORAGE) && status.contains("Stalled")
     });
     assert_eq!(list_pods(release), pods);
     let gap = client.end_without_errors();
