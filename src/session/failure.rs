@@ -157,7 +157,7 @@ fn next_commands(
         // Only the rollback below helps.
         (_, Remedy::RollBack) if in_outage && !is_rolling_back => Vec::new(),
         (_, Remedy::RollBack) if !is_rolling_back => vec![on_run("rollback")],
-        (_, Remedy::RepairAgain) => vec![on_run("rollback")],
+        (_, Remedy::RepairAgain | Remedy::GiveUp) => vec![on_run("rollback")],
         _ => vec![resume],
     };
     if in_outage && !is_rolling_back && !matches!(session.command, RunCommand::RollBack(_)) {

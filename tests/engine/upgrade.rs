@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use baoctl_core::model::Remedy;
 use baoctl_engine::RollbackOptions;
 
 use crate::scenario::THREE_OF_FIVE;
-use crate::scripted::{Faults, in_virtual_time};
-use crate::serving_case::{AFTER_TRIAL, Case, Change, END, Meanwhile, find_point};
+use crate::scripted::{Faults, ProcessEnd, in_virtual_time};
+use crate::serving_case::{AFTER_TRIAL, Case, Change, END, Meanwhile, find_point, run_process};
 
 const THREE: Case = Case::of(Change::Version);
 const SINGLE: Case = Case {
@@ -92,6 +93,19 @@ fn rollback_after_point_of_no_return_keeps_writes_up_to_last_snapshot() {
             !events.iter().any(|it| it.contains("final.snap")),
             "{events:#?}"
         );
+    });
+}
+
+#[test]
+fn stale_deployment_between_two_restarts_leads_to_the_rollback() {
+    THREE.crash_once(FOLLOWERS_UPGRADED, async |mut lab| {
+        let before = lab.world().serving().before.clone();
+        lab.world().serving_mut().settings = before;
+        let ProcessEnd::Returned(Err(error)) = run_process(&lab).await else {
+            panic!("a member has restarted with the old version");
+        };
+        assert_eq!(error.remedy(), Remedy::GiveUp, "{error}");
+        THREE.roll_back(&mut lab, false).await
     });
 }
 

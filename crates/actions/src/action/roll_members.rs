@@ -164,6 +164,7 @@ impl Action for RollMembers {
         } else {
             ensure!(
                 has_change(ctx, &change).await?,
+                Remedy::GiveUp,
                 "something has changed the release back, and a member would restart with that: find out what, then roll back"
             );
         }

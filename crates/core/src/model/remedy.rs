@@ -13,6 +13,8 @@ pub enum Remedy {
     ByHandOrRollBack,
     /// The run cannot succeed any more, and the source still has all data.
     RollBack,
+    /// Another tool has undone the run's change of a cluster that serves, so it would fail again.
+    GiveUp,
     /// The stores have writes that the run does not know of.
     KeepWrites,
     /// The new cluster serves, and its data is not sound. A rollback loses or exports its writes.
