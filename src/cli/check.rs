@@ -1,5 +1,6 @@
 //! `baoctl check`.
 
+use std::fs::File;
 use std::sync::Arc;
 
 use super::args::{OutputArgs, RepositoryArgs, RunbookArgs, SnapshotArgs, add_cluster_id};
@@ -10,7 +11,7 @@ use crate::session::{
     Chain, ChainRun, CommandError, Exit, OpenTarget, Result, RunSession, blocks_new_run,
     check_journal_is_not_lost, check_no_outage, load_runbook_of, lock_run_dir,
 };
-use baoctl_actions::action::check_sealed_entries;
+use baoctl_actions::action::{check_next_start, check_sealed_entries};
 use baoctl_actions::operation::RunKind;
 use baoctl_checks::check::{AddressTest, HealthCheck};
 use baoctl_checks::context::{Context, DataOrigin, RunInputs};
@@ -49,7 +50,7 @@ pub struct Args {
     #[arg(long, value_name = "RELEASE", conflicts_with = "from_snapshot")]
     #[arg(visible_alias = "source")]
     vault: Option<String>,
-    /// For a cluster on Raft: pass without the keys that decrypt its entries, and start no scratch server for its seal
+    /// For a cluster on Raft: pass without the keys that decrypt its entries, and start no scratch server
     #[arg(long)]
     skip_entries: bool,
     #[command(flatten)]
@@ -191,6 +192,17 @@ async fn check_health(
             report.next = Vec::from_iter(report.has_damage().then_some(repair));
         }
     }
+    let unfinished = chain.find_unfinished();
+    if report.needs_trial() && !skips_entries {
+        // An unfinished run has changed the configuration itself.
+        let lock = lock_scratch_server(&target, &chain).filter(|_| unfinished.is_none());
+        let armed = lock.is_some().then(Armed::for_backup);
+        let tried = Box::pin(check_next_start(ctx, armed.as_ref())).await;
+        let finding = tried.map_err(failed)?;
+        ctx.observer.observe(&Event::Check(finding.clone()));
+        report.next.retain(|_| finding.status != CheckStatus::Fail);
+        report.findings.push(finding);
+    }
     if report.is_served {
         let tested = check_addresses(ctx, &chain, AddressTest::Health).await;
         report.findings.extend(tested);
@@ -198,7 +210,6 @@ async fn check_health(
     let is_undecided = report.is_undecided();
     let (findings, next) = (&report.findings, &mut report.next);
     let (level, counts, exit) = judge(findings);
-    let unfinished = chain.find_unfinished();
     if unfinished.is_some_and(ChainRun::is_spent_repair) && exit != Exit::Done && !next.is_empty() {
         next.insert(
             0,
@@ -237,14 +248,12 @@ async fn check_entries(
     health: &HealthCheck<'_>,
     (target, chain): (&OpenTarget, &Chain),
 ) -> context::Result<Vec<Finding>> {
-    let (ctx, newest) = (health.ctx, chain.runs.last());
-    let has_remote_run = newest.is_some_and(|it| it.newer_copy.is_some() && !it.has_ended());
+    let ctx = health.ctx;
     let why = if ctx.auto_seal().is_none() {
         "they need today's unseal shares, and a snapshot"
     } else if ctx.find_coming_seal().is_some() {
         "a change of the seal is unfinished"
-    } else if !has_remote_run && let Ok(_lock) = lock_run_dir(target) {
-        // A target has one scratch server.
+    } else if let Some(_lock) = lock_scratch_server(target, chain) {
         return check_sealed_entries(health, &Armed::for_backup()).await;
     } else {
         "a run may be using the scratch server"
@@ -252,6 +261,13 @@ async fn check_entries(
     let finding = HealthCheck::describe_untested_entries(&why);
     ctx.observer.observe(&Event::Check(finding.clone()));
     Ok(vec![finding])
+}
+
+/// Locks the target's only scratch server; `None` if a run may be using it.
+fn lock_scratch_server(target: &OpenTarget, chain: &Chain) -> Option<File> {
+    let newest = chain.runs.last();
+    let has_remote_run = newest.is_some_and(|it| it.newer_copy.is_some() && !it.has_ended());
+    (!has_remote_run).then(|| lock_run_dir(target).ok())?
 }
 
 /// Tests today's addresses, and until its cleanup those that the newest run has recorded.

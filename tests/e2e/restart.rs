@@ -12,9 +12,20 @@ fn deploy(release: &Release, line: &str) {
     let values = values.replace("ui = true\n", &format!("ui = true\n        {line}\n"));
     let file = release.directory.path().join("values.yaml");
     std::fs::write(&file, values).unwrap();
-    let (chart, file) = (cluster().chart.to_str().unwrap(), file.to_str().unwrap());
-    let upgrade = ["upgrade", "openbao", chart, "--reuse-values", "-f", file];
-    cluster().helm(&[&upgrade[..], &["-n", &release.namespace]].concat());
+    upgrade(release, &["-f", file.to_str().unwrap()]);
+}
+
+fn upgrade(release: &Release, values: &[&str]) {
+    let chart = cluster().chart.to_str().unwrap();
+    let upgrade = ["upgrade", "openbao", chart, "--reuse-values"];
+    cluster().helm(&[&upgrade[..], values, &["-n", &release.namespace]].concat());
+}
+
+fn check(release: &Release, code: i32, words: &[&str]) {
+    let said = release.run(&["check"]).expect(code);
+    for it in words {
+        assert!(said.text.contains(it), "no {it:?} in {}", said.text);
+    }
 }
 
 fn list_pods(release: &Release) -> [String; 3] {
@@ -32,8 +43,10 @@ pub fn restart_loads_new_values_and_refuses_bad_ones() -> Figures {
     let (before, client) = (list_pods(&release), Client::start(&release));
 
     deploy(&release, r#"max_lease_ttl = "48h""#);
-    let said = release.run(&release.with_consent(&["restart"])).expect(1);
     let cause = "cannot have DefaultLeaseTTL larger";
+    let changed = "start of openbao-0, openbao-1, openbao-2: max_lease_ttl";
+    check(&release, 5, &[changed, cause]);
+    let said = release.run(&release.with_consent(&["restart"])).expect(1);
     assert!(said.text.contains(cause), "{}", said.text);
     assert_eq!(list_pods(&release), before);
 
@@ -50,6 +63,15 @@ pub fn restart_loads_new_values_and_refuses_bad_ones() -> Figures {
         .get("sys/mounts/secret/tune");
     assert_eq!(tuned.1["data"]["default_lease_ttl"], 3600);
     release.verify();
+    check(
+        &release,
+        0,
+        &["a restart would load what the members run with"],
+    );
+
+    upgrade(&release, &["--set", "server.extraEnvironmentVars.TZ=UTC"]);
+    let changed = "the pod template (containers.openbao.env.TZ)";
+    check(&release, 0, &[changed, "opens a copy of the data"]);
     Figures {
         client,
         ..Figures::default()

@@ -104,12 +104,25 @@ fn restart_with_a_new_line(host: &Container) {
     );
     let before = host.shell(process);
     host.shell(&format!("echo 'max_lease_ttl = \"48h\"' >>{file}"));
-    baoctl(host, "restart", 1, &["cannot have DefaultLeaseTTL larger"]);
+    let cause = "cannot have DefaultLeaseTTL larger";
+    crate::backup::baoctl(
+        host,
+        "check",
+        5,
+        &[&format!("start of openbao: {file}"), cause],
+    );
+    baoctl(host, "restart", 1, &[cause]);
     assert_eq!(host.shell(process), before);
     host.shell(&format!("echo 'default_lease_ttl = \"24h\"' >>{file}"));
     baoctl(host, "restart", 0, &["clients waited for each restart"]);
     assert_ne!(host.shell(process), before);
     assert_status(host, "type", "static");
+    crate::backup::baoctl(
+        host,
+        "check",
+        0,
+        &["a restart would load what the members run with"],
+    );
 }
 
 #[test]

@@ -96,6 +96,8 @@ pub trait ServerSettings: Send + Sync {
     }
     /// Runs [`FIND_UNWRITABLE`](crate::next_start::FIND_UNWRITABLE) on these files, as the member's server.
     async fn find_unwritable(&self, member: &str, files: &[String]) -> Result<String>;
+    /// Names what the next start of a running member would load, and its last start has not.
+    async fn list_unloaded(&self, member: &str) -> Result<Vec<String>>;
     /// Names the operator's configuration files with a seal in force, once for each seal.
     async fn list_files_with_seal(&self) -> Result<Vec<String>> {
         Ok(Vec::new())

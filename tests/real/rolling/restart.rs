@@ -53,6 +53,34 @@ fn restart_loads_the_configuration_with_the_leader_last_and_keeps_earlier_rollba
 }
 
 #[test]
+fn check_names_a_setting_that_is_not_loaded_and_fails_if_no_server_starts_on_it() {
+    let target = cluster("1");
+    let check = |code, words: &[&str]| {
+        target.run(&["check"]).expect_code(code).expect_words(words);
+    };
+    check(0, &["a restart would load what the members run with"]);
+
+    // The file has what the member has loaded: each start writes it again.
+    let file = target.work().join("nodes/openbao-0/config.hcl");
+    let loaded = std::fs::read_to_string(&file).unwrap();
+    std::fs::write(&file, loaded.replace("ui = false", "ui = true")).unwrap();
+    let (before, changed) = (list_processes(&target), "start of openbao-0: ui");
+    check(0, &[changed, "baoctl restart", "opens a copy of the data"]);
+
+    configure(&target, r#"max_lease_ttl = "48h""#);
+    check(
+        5,
+        &["cannot have DefaultLeaseTTL larger", "restart no member"],
+    );
+    target
+        .run(&["check", "--skip-entries"])
+        .expect_code(0)
+        .expect_words(&[changed]);
+    assert_eq!(list_processes(&target), before);
+    assert!(!target.work().join("nodes/scratch").exists());
+}
+
+#[test]
 fn older_program_fails_the_check_and_is_not_started() {
     let target = cluster("1");
     install(&target, "2.7.2");

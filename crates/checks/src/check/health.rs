@@ -6,6 +6,7 @@ mod audit;
 mod members;
 mod scheduled;
 mod snapshots;
+mod unloaded;
 
 use indicatif::HumanBytes;
 
@@ -43,6 +44,8 @@ pub struct HealthCheck<'a> {
 pub struct HealthReport {
     pub findings: Vec<Finding>,
     pub is_served: bool,
+    /// True if a member would start with something that it has not loaded.
+    has_unloaded: bool,
     /// The repair of a broken cluster, or the commands that improve a healthy one.
     pub next: Vec<NextStep>,
 }
@@ -53,6 +56,12 @@ pub async fn has_moved(ctx: &Context) -> Result<bool> {
     if !release.is_ok_and(|it| it.storage == StorageKind::Raft) {
         return is_set_back(ctx).await;
     }
+    // A member that keeps crashing ends any read of its volume. The health check says what is unknown.
+    Ok(Box::pin(has_data_on_raft(ctx)).await.unwrap_or(true))
+}
+
+/// False if a release is configured for Raft, and its current data is still in the old storage.
+async fn has_data_on_raft(ctx: &Context) -> Result<bool> {
     // A pod keeps the old storage until it restarts.
     let first = ctx.first()?;
     if ctx.platform.instance(&first).await?.is_some()
@@ -117,8 +126,11 @@ impl HealthCheck<'_> {
             ))
             .await;
         }
-        let mut next = Vec::new();
+        let (mut next, mut has_unloaded) = (Vec::new(), false);
         if is_served {
+            has_unloaded = self
+                .check_unloaded(&members.list_serving(), &mut found)
+                .await;
             next = self.check_served(&members, keys, &mut found).await?;
         }
         next.retain(|_| found.list.iter().all(|it| it.status != CheckStatus::Fail));
@@ -127,6 +139,7 @@ impl HealthCheck<'_> {
         Ok(HealthReport {
             findings: found.list,
             is_served,
+            has_unloaded,
             next,
         })
     }

@@ -9,3 +9,4 @@ pub mod probe;
 pub mod scratch;
 mod servers;
 pub mod status;
+mod unloaded;

@@ -241,7 +241,7 @@ impl KubernetesPlatform {
     }
 
     /// True if a pod was created from the current template.
-    async fn is_current(&self, pod: &Pod) -> Result<bool> {
+    pub(super) async fn is_current(&self, pod: &Pod) -> Result<bool> {
         let set = self.stateful_set().await?;
         let wanted = set.status.and_then(|status| status.update_revision);
         let label = pod.labels().get("controller-revision-hash");

@@ -100,6 +100,10 @@ impl ServerSettings for KubernetesPlatform {
         Ok(String::from_utf8_lossy(&printed).into_owned())
     }
 
+    async fn list_unloaded(&self, member: &str) -> Result<Vec<String>> {
+        Box::pin(self.compare_with_next_pod(member)).await
+    }
+
     fn is_manual(&self) -> bool {
         self.driver == DriverKind::Manual
     }

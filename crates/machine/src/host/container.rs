@@ -214,6 +214,11 @@ impl Container {
         self.found.name.trim_start_matches('/')
     }
 
+    /// Returns its first process when it was found; 0 if it had none.
+    pub fn main(&self) -> u32 {
+        self.found.state.pid
+    }
+
     /// Returns its id.
     pub fn id(&self) -> &str {
         &self.found.id

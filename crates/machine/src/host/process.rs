@@ -9,8 +9,10 @@ use std::os::unix::ffi::OsStringExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
+use sysinfo::{Pid, ProcessRefreshKind, ProcessesToUpdate, System};
 
 use super::program::output;
 use super::text_files::{read_short_file, split_commands};
@@ -118,6 +120,19 @@ impl RunningServer {
         };
         let end = self.line.iter().position(|it| *it == main);
         end.is_some_and(|end| self.line[1..=end].iter().all(is_wrapper))
+    }
+
+    /// Returns the second in which the server below a process has started.
+    pub fn find_start(main: u32) -> Option<SystemTime> {
+        let mut all = Self::find_all().into_iter();
+        let id = Pid::from_u32(*all.find(|it| it.line.contains(&main))?.line.first()?);
+        let mut system = System::new().ok()?;
+        let (only, kind) = (
+            ProcessesToUpdate::Some(&[id]),
+            ProcessRefreshKind::nothing(),
+        );
+        system.refresh_processes_specifics(only, true, kind);
+        Some(SystemTime::UNIX_EPOCH + Duration::from_secs(system.process(id)?.start_time()))
     }
 
     /// Returns the supplementary groups and the root directory of the server below a process.

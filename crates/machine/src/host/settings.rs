@@ -102,6 +102,11 @@ impl ServerSettings for HostPlatform {
         blocking(move || next_start::run_as_server(&installation, FIND_UNWRITABLE, &files)).await
     }
 
+    async fn list_unloaded(&self, _: &str) -> Result<Vec<String>> {
+        let installation = self.installation.clone();
+        blocking(move || next_start::list_changed_files(&installation)).await
+    }
+
     async fn list_files_with_seal(&self) -> Result<Vec<String>> {
         let mut files = Vec::new();
         for (file, text) in self.configuration()?.texts() {

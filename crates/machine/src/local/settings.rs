@@ -6,12 +6,15 @@ use std::process::Command;
 use async_trait::async_trait;
 use serde_json::Value;
 
+use super::config;
 use super::machine::Machine;
 use super::platform::LocalPlatform;
 use baoctl_bao::{Keys, Node};
+use baoctl_core::files::{file_error, read_text};
 use baoctl_core::journal::Armed;
 use baoctl_core::model::{Finding, Meter};
 use baoctl_core::program;
+use baoctl_platform::config::list_differences;
 use baoctl_platform::next_start::{FIND_UNWRITABLE, judge_logs, keep_files};
 use baoctl_platform::settings::{PlannedText, keep, name_of};
 use baoctl_platform::{
@@ -59,6 +62,14 @@ impl ServerSettings for LocalPlatform {
         command.args(["-c", FIND_UNWRITABLE, "sh"]).args(files);
         command.current_dir(self.files(member)?.directory());
         program::run(&mut command, &[]).map_err(|error| refused!("`sh` failed: {error}"))
+    }
+
+    async fn list_unloaded(&self, member: &str) -> Result<Vec<String>> {
+        let (files, topology) = (self.files(member)?, self.topology().clone());
+        let file = files.config();
+        let loaded = read_text(&file).map_err(file_error("read", &file))?;
+        let next = config::member(&topology, topology.server(member)?, &files);
+        list_differences(&loaded, &next)
     }
 
     fn is_manual(&self) -> bool {

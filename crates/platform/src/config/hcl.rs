@@ -117,7 +117,19 @@ impl Object {
         self.placed_texts().map(|(name, text, _)| (name, text))
     }
 
-    /// Returns those attributes, each with the place of its value.
+    /// Returns each text with its path, such as `listener.tcp.address`, in order.
+    ///
+    /// An empty block or list has an empty text.
+    pub fn list_settings(&self) -> Vec<(String, &str)> {
+        let items = self.0.iter().flat_map(|item| {
+            let name = item.keys.join(".");
+            let settings = item.value.list_settings().into_iter();
+            settings.map(move |(path, text)| (format!("{name}{path}"), text))
+        });
+        items.collect()
+    }
+
+    /// Returns the attributes that are texts, each with the place of its value.
     pub fn placed_texts(&self) -> impl Iterator<Item = (&str, &str, &Range<usize>)> {
         self.0
             .iter()
@@ -152,6 +164,24 @@ impl Block<'_> {
 }
 
 impl Value {
+    /// Returns its texts, each with the rest of its path.
+    fn list_settings(&self) -> Vec<(String, &str)> {
+        let mut found: Vec<_> = match &self.kind {
+            Kind::Text(text) => vec![(String::new(), text.as_str())],
+            Kind::List(list) => list.iter().flat_map(Self::list_settings).collect(),
+            Kind::Object(object) => {
+                let settings = object.list_settings().into_iter();
+                settings
+                    .map(|(path, it)| (format!(".{path}"), it))
+                    .collect()
+            }
+        };
+        if found.is_empty() {
+            found.push((String::new(), ""));
+        }
+        found
+    }
+
     fn as_object(&self) -> Option<&Object> {
         match &self.kind {
             Kind::Object(object) => Some(object),

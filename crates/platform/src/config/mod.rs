@@ -1,5 +1,6 @@
 //! The server's configuration (HCL 1 or JSON): reads it, and switches its storage stanza to Raft.
 
+mod differences;
 pub mod edits;
 pub mod hcl;
 mod metrics;
@@ -14,6 +15,7 @@ use std::fmt::Write;
 
 use serde_json::{Value, json};
 
+pub use self::differences::list_differences;
 use self::hcl::{Block, Object};
 pub use self::hcl::{is_json, is_true};
 pub(crate) use self::metrics::MetricsAccess;

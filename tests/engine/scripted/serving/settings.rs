@@ -68,6 +68,10 @@ impl ServerSettings for ScriptedPlatform {
         Ok(String::new())
     }
 
+    async fn list_unloaded(&self, _: &str) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+
     fn is_manual(&self) -> bool {
         false
     }

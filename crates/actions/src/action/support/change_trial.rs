@@ -38,7 +38,7 @@ pub async fn open_on_scratch(
     let (node, keys) = (&started.node, ctx.find_source_keys().await?);
     open_server(ctx, node.as_ref(), &keys, change.is_migrating(), armed).await?;
     await_scratch_leader(ctx, node.as_ref()).await?;
-    check_cluster_id(node.as_ref(), &ctx.fact()?).await?;
+    check_cluster_id(node.as_ref(), &ctx.find().unwrap_or_default()).await?;
     Ok(started)
 }
 

@@ -21,6 +21,7 @@ pub mod lost_writes;
 pub(super) mod made_token;
 pub mod mounts;
 pub mod new_cluster;
+pub(super) mod next_start;
 pub(super) mod opening;
 mod overwritten;
 pub(super) mod parity;

@@ -1,5 +1,6 @@
 //! Checks what the server's next start meets and the trial does not: hooks, logs, the real files.
 
+mod changed_files;
 mod hooks;
 mod seal_files;
 
@@ -9,6 +10,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
+pub(super) use self::changed_files::list_changed_files;
 pub(super) use self::hooks::find_hooks;
 use super::configuration::Configuration;
 use super::installation::{Installation, Runner};
