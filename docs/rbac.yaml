@@ -149,6 +149,7 @@ rules:
 
   # `baoctl backup --schedule` also needs `get`, `create` and `patch` of persistentvolumeclaims, and
   # these and `delete` of cronjobs, serviceaccounts and networkpolicies; with --s3 also of configmaps.
+  # With `create` of localsubjectaccessreviews it first checks that the servers may review tokens.
 
   # --driver manifests: the configuration, and a disruption budget if there is none.
   - apiGroups: [""]

@@ -18,7 +18,8 @@ fn run(release: &Release, words: &[&str]) -> Value {
 
 /// Gives the operator the documented rights for a schedule.
 pub fn grant_rights(release: &Release) {
-    let resources = "--resource=cronjobs,serviceaccounts,persistentvolumeclaims,networkpolicies";
+    let resources = "--resource=cronjobs,serviceaccounts,persistentvolumeclaims,networkpolicies,\
+        localsubjectaccessreviews";
     release.kubectl(&[
         "create",
         "role",
@@ -44,6 +45,21 @@ pub fn schedule(release: &Release) {
     let (_, methods) = release.api(&release.member(0)).get("sys/auth");
     assert!(own.trim().is_empty() && methods["data"]["baoctl-backup/"].is_null());
     assert_eq!(run(release, &consent)["verified"], true);
+}
+
+fn expect_refusal_without_auth_delegator(release: &Release) {
+    let binding = format!(
+        "clusterrolebinding/{}-openbao-server-binding",
+        release.namespace
+    );
+    let rename = |account: &str| {
+        let patch = json!([{"op": "replace", "path": "/subjects/0/name", "value": account}]);
+        release.kubectl(&["patch", &binding, "--type=json", "-p", &patch.to_string()]);
+    };
+    rename("another");
+    let said = release.run(&[&SCHEDULE[..], &["--yes"]].concat()).expect(1);
+    assert!(said.text.contains("server.authDelegator"), "{}", said.text);
+    rename("openbao");
 }
 
 /// Lets the CronJob's controller start a Job, and awaits its success.
@@ -103,6 +119,7 @@ pub fn full_schedule_with_tls_survives_kills_and_a_new_leader_and_goes_to_git() 
     cluster().apply(&release.namespace, &closed.to_string());
     schedule(&release);
     release.kubectl(&["get", "networkpolicy", "openbao-raft-backup-ingress"]);
+    expect_refusal_without_auth_delegator(&release);
 
     let root = tempfile::tempdir().unwrap();
     let shell = |script: &str| {

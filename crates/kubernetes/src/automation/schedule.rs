@@ -23,6 +23,7 @@ use crate::api::apply::{ApplyMode, apply, merge_patch};
 use crate::api::labels::OURS;
 use crate::api::objects::{Object, from_json};
 use crate::api::wait::{tolerate_transient, wait_for};
+use crate::inspect::permissions::require_token_review;
 use crate::inspect::template::bytes;
 use crate::pods::status::check_start;
 use crate::volume::job_files::JobFile;
@@ -191,6 +192,7 @@ impl KubernetesPlatform {
 #[async_trait]
 impl Scheduler for KubernetesPlatform {
     async fn plan_schedule(&self, schedule: &Schedule) -> Result<Vec<String>> {
+        require_token_review(self).await?;
         let objects = self.build_schedule(schedule).await?;
         self.apply_all(&objects, ApplyMode::DryRun).await
     }

@@ -3,14 +3,17 @@
 //! A test compares the table with `docs/rbac.yaml`.
 
 use futures_util::future::join_all;
-use k8s_openapi::api::authorization::v1::SelfSubjectAccessReview;
+use k8s_openapi::api::authorization::v1::{LocalSubjectAccessReview, SelfSubjectAccessReview};
 use kube::api::PostParams;
+use serde_json::json;
 
 use super::{fail, pass};
 use crate::KubernetesPlatform;
-use crate::api::client::call;
+use crate::api::client::{call, unless_forbidden};
+use crate::api::fields::pod_of;
+use crate::api::objects::from_json;
 use baoctl_core::model::Finding;
-use baoctl_platform::Result;
+use baoctl_platform::{Result, ensure};
 
 /// Verbs on a resource in the release's namespace.
 ///
@@ -135,6 +138,40 @@ pub(crate) async fn check_permissions(platform: &KubernetesPlatform) -> Result<F
             "grant them; `baoctl docs rbac` has the smallest Role",
         )
     })
+}
+
+/// Refuses a login by a `ServiceAccount`'s token if the servers may not review one.
+///
+/// A user who may not ask about another account gets no refusal.
+pub(crate) async fn require_token_review(platform: &KubernetesPlatform) -> Result<()> {
+    let (set, namespace) = (platform.stateful_set().await?, &platform.options.namespace);
+    let account = pod_of(&set).and_then(|it| it.service_account_name.as_deref());
+    let account = account.unwrap_or("default");
+    let review: LocalSubjectAccessReview = from_json(json!({
+        "metadata": {"namespace": namespace},
+        "spec": {
+            "user": format!("system:serviceaccount:{namespace}:{account}"),
+            "groups": ["system:authenticated", "system:serviceaccounts", format!("system:serviceaccounts:{namespace}")],
+            "resourceAttributes": {
+                "namespace": namespace, "verb": "create", "group": "authentication.k8s.io", "resource": "tokenreviews",
+            },
+        },
+    }))?;
+    let (reviews, params) = (
+        platform.cluster.api::<LocalSubjectAccessReview>(),
+        PostParams::default(),
+    );
+    let answer = call(
+        "checking the servers' permissions",
+        reviews.create(&params, &review),
+    );
+    let status = unless_forbidden(answer.await)?.and_then(|it| it.status);
+    ensure!(
+        status.is_none_or(|it| it.allowed),
+        "the job could not log in: the servers' ServiceAccount {account} may not review tokens. Deploy the release with \
+         `server.authDelegator.enabled=true`, or bind that account to the ClusterRole system:auth-delegator"
+    );
+    Ok(())
 }
 
 fn review(
