@@ -77,6 +77,8 @@ pub async fn await_spokesman(ctx: &Context) -> Result<String> {
         if let Some(leader) = ctx.find_leader().await {
             return Ok(Readiness::Ready(leader));
         }
+        // Without the API server no member is seen, and that time must not count.
+        ctx.running().await?;
         let first = ctx.first()?;
         if has_remote_voters(ctx) && !ctx.node(&first)?.leader().await?.leader_address.is_empty() {
             return Ok(Readiness::Ready(first));
