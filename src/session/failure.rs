@@ -154,6 +154,8 @@ fn next_commands(
             "{other_keys}    # with the same shares and a token that may make the call ({})",
             context::token::POLICY
         )],
+        // The run has rolled itself back.
+        (_, Remedy::RollBack) if state.is_some_and(|it| it.ended_at().is_some()) => vec![again],
         // Only the rollback below helps.
         (_, Remedy::RollBack) if in_outage && !is_rolling_back => Vec::new(),
         (_, Remedy::RollBack) if !is_rolling_back => vec![on_run("rollback")],

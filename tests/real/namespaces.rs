@@ -3,13 +3,15 @@
 use std::time::Duration;
 
 use crate::behaviour::armed;
+use crate::exact::call;
 use crate::target::{
-    MIGRATE, ROLLBACK, SIGKILL, TestTarget, assert_back, assert_compared, assert_whole, soon, wait,
+    MIGRATE, RESUME, ROLLBACK, SIGKILL, TestTarget, assert_back, assert_compared, assert_whole,
+    soon, wait,
 };
 use baoctl_bao::{Health, Node};
 use baoctl_platform::SecretName;
 use baoctl_platform::prelude::*;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 const REHEARSE: [&str; 6] = [
     "rehearse",
@@ -200,6 +202,22 @@ fn migration_without_child_namespaces_moves_none() {
     assert_whole(&output.summary());
     let result = recorded(&target, "result");
     assert_eq!(result["status"], "not-applicable", "{result}");
+}
+
+#[test]
+fn namespace_that_a_client_adds_after_the_checks_is_rolled_back_and_leads_to_a_new_run() {
+    let target = TestTarget::with_source(&["--entries", "20"]);
+    let direct = ["--runbook=migrate-raft-direct", "--until=test-keys"];
+    target.run(&[&MIGRATE[..], &direct].concat()).expect_code(0);
+    call(&target, "POST", "sys/namespaces/late", &json!({}));
+    let failed = target.run(&[&RESUME[..], &["--json"]].concat());
+    failed
+        .expect_code(1)
+        .expect_words(&["created after the preflight checks", "rolled back"]);
+    let next = failed.events().pop().unwrap()["next"].to_string();
+    assert!(next.starts_with(r#"["baoctl migrate-raft"#), "{next}");
+    assert!(!next.contains("rollback"), "{next}");
+    assert_back(&target);
 }
 
 #[test]
