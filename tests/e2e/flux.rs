@@ -432,6 +432,7 @@ impl Platform {
                 let patch = format!("{{\"data\":{data}}}");
                 let patch = ["--type=merge", "-p", &patch];
                 let object = ["patch", "configmap", "openbao-config"];
+                crate::guard::lift(&self.release);
                 self.release.kubectl(&[object, patch].concat());
             }
         };
