@@ -39,7 +39,8 @@ impl ChainRun {
     /// True if a cluster on Raft has today's data, and stays whatever ends this run.
     pub(crate) fn can_wait(&self) -> bool {
         let is_on_raft = !self.profile.replaces_data() || self.state.phase() == Phase::Serving;
-        is_on_raft && self.profile.marker.is_some() && !self.profile.keeps_release()
+        let repairs_itself = self.profile.keeps_release() && !self.profile.keeps_state();
+        is_on_raft && self.profile.marker.is_some() && !repairs_itself
     }
 
     pub(crate) fn is_repair(&self) -> bool {

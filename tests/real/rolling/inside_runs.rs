@@ -2,10 +2,11 @@
 
 use std::fs;
 
-use super::accidents::{assert_verdict, has, put, type_printed};
+use super::accidents::{assert_verdict, has, put, set_back, type_printed};
 use super::repair::{damage, data};
 use super::*;
 use crate::target::soon;
+use baoctl_platform::SecretName;
 
 #[test]
 fn full_rollback_of_an_upgrade_stops_nothing_while_a_volume_cannot_be_read() {
@@ -120,4 +121,52 @@ fn full_store_that_breaks_while_the_former_leader_has_the_old_seal_is_repaired()
                 && has(&target, "first")
         );
     }
+}
+
+#[test]
+fn full_former_leader_with_the_old_seal_does_not_keep_a_repair_from_its_end() {
+    let (target, seal) = (cluster("3"), crate::seals::Seal::transit());
+    let flag = super::seal::transit_flag(&seal.server, &json!({"ttl": "24h"}));
+    let keys = format!("--keys-file={}", target.keys_file(&target.token()));
+    let former = target.leader();
+    run(&target, &["migrate-seal", &flag, &keys, "--until=migrate"]).expect_code(0);
+    for member in members(&target).iter().filter(|it| **it != former) {
+        kill(&target, member);
+    }
+    run(&target, &["repair", &keys]).expect_code(0);
+    run(&target, &["resume"]).expect_code(0);
+    assert_each(&target, |it| it.kind == "transit");
+}
+
+#[test]
+fn full_restart_waits_for_the_repair_of_a_store_and_of_a_stale_deployment() {
+    let target = cluster("3");
+    put(&target, "first");
+    run(&target, &["restart", "--until=followers"]).expect_code(0);
+    damage(&target, &follower(&target));
+    run(&target, &["repair"])
+        .expect_code(0)
+        .expect_words(&["1 joined again"]);
+    set_back(&target);
+    let refused = run(&target, &["resume"]);
+    refused.expect_words(&["set back to its old storage", "next: baoctl check"]);
+    run(&target, &["repair"]).expect_code(0);
+    run(&target, &["resume"]).expect_code(0);
+    assert!(has(&target, "first"));
+}
+
+#[test]
+fn full_repair_inside_a_migration_finds_the_stashed_key() {
+    let target = wrapped_source(&work::bao(), "", &[]);
+    let route = ["--runbook=migrate-raft-direct", "--until=migrate"];
+    target.run(&[&MIGRATE[..], &route].concat()).expect_code(0);
+    // So are the Secrets between the unseal and the return of the key.
+    let (platform, armed) = (target.platform(), crate::behaviour::armed());
+    let mut secret = wait(platform.secret(SecretName::Unseal)).unwrap().unwrap();
+    wait(platform.write_secret(SecretName::Stash, &secret, &armed)).unwrap();
+    secret.retain(|name, _| name == "root-token");
+    wait(platform.write_secret(SecretName::Unseal, &secret, &armed)).unwrap();
+    kill(&target, "openbao-0");
+    run(&target, &["repair"]).expect_code(0);
+    assert!(!status(&target, "openbao-0").sealed);
 }

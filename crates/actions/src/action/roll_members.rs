@@ -153,6 +153,11 @@ impl Action for RollMembers {
         let change = ctx.request()?.change_at(stage);
         let mut name = format!("{stage:?}");
         if let Some(given) = name_given_settings(ctx).await? {
+            ensure!(
+                ctx.platform.release().await?.storage == StorageKind::Raft,
+                Remedy::Serve,
+                "the release was set back to its old storage, and a member would restart on that"
+            );
             let trial = ctx.find_action("try-change");
             if let Some((step, _)) = trial.filter(|_| ctx.find().as_ref() != Some(&given)) {
                 let why = "the configuration has changed since its trial: trying it again";

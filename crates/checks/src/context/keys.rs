@@ -79,8 +79,15 @@ impl Context {
         let mut found = self.list_given_keys();
         let was_read = |keys: &Keys| Some(keys.fingerprint(self.run)) == read;
         let is_known = |keys: &Result<Keys>| keys.as_ref().is_ok_and(was_read);
-        let names = [SecretName::Stash, SecretName::Unseal].into_iter();
-        for name in names.skip(usize::from(!self.uses_stash())) {
+        let names: &[SecretName] = if self.uses_stash() {
+            &[SecretName::Stash, SecretName::Unseal]
+        } else if self.inputs.history.waiting.is_some() {
+            // A migration that waits for this repair may not have returned the key yet.
+            &[SecretName::Unseal, SecretName::Stash]
+        } else {
+            &[SecretName::Unseal]
+        };
+        for &name in names {
             // With the operator's keys, a rollback does not depend on the Secrets.
             if found.iter().any(is_known) {
                 break;

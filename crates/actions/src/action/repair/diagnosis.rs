@@ -284,7 +284,14 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
     for fault in &stuck {
         restart(ctx, &fault.member, &fault.to_string(), armed).await?;
     }
-    if !stuck.is_empty() {
+    // A standby shows that it has the old seal only once it has won an election.
+    let has_old_leader = ctx.find_coming_seal().is_some()
+        && ctx.find_leader().await.is_some()
+        && ctx.find_active_member().await.ok().flatten().is_none();
+    if has_old_leader {
+        restart_stuck(ctx, armed).await?;
+    }
+    if !stuck.is_empty() || has_old_leader {
         situation = open_and_observe(ctx, &mut found, armed).await?;
     }
     found.cluster_id.clone_from(&situation.cluster_id);
