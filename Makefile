@@ -13,6 +13,7 @@ MOTO := .cache/moto/5.2.7/moto
 S3CMD := .cache/s3cmd/2.4.0/bin/s3cmd
 ENCRYPTION := .cache/encryption/bin/age
 CRYPTOGRAPHY := .cache/cryptography/51.0.1/cryptography
+PSUTIL := .cache/psutil/7.2.2/psutil
 RATTLER := .cache/tools/rattler
 DENY_VERSION := 0.19.0
 DENY := .cache/tools/cargo-deny-$(DENY_VERSION)/bin/cargo-deny
@@ -92,16 +93,20 @@ fuzz:
 
 ## Draws sequences of commands and faults from SEED on, for MINUTES, and checks each on real servers. JOBS seeds run
 ## side by side; BINARY names a program that is built. See tests/explore/README.md.
-explore: bao $(CRYPTOGRAPHY)
+explore: bao $(CRYPTOGRAPHY) $(PSUTIL)
 ifndef BINARY
 	cargo build --locked
 endif
-	PYTHONPATH=$(dir $(CRYPTOGRAPHY)) python3 -B tests/explore --binary $(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/debug/baoctl) \
+	PYTHONPATH=$(dir $(CRYPTOGRAPHY)):$(dir $(PSUTIL)) python3 -B tests/explore --binary $(or $(BINARY),$(or $(CARGO_TARGET_DIR),target)/debug/baoctl) \
 	  --seed $(or $(SEED),$(shell date +%s)) --minutes $(or $(MINUTES),3) --jobs $(or $(JOBS),2) $(ARGS)
 
 ## AES-GCM for the explorer, which opens snapshots without baoctl.
 .cache/cryptography/%/cryptography:
 	python3 -m pip install --quiet --only-binary :all: --target .cache/cryptography/$* cryptography==$*
+
+## Signals the explorer's servers. Not each build of Python has `os.pidfd_open`.
+.cache/psutil/%/psutil:
+	python3 -m pip install --quiet --only-binary :all: --target .cache/psutil/$* psutil==$*
 
 ## Format, clippy, and the quick tests that the changes since BASE can affect; all of them if nothing has changed.
 BASE ?= HEAD

@@ -1,13 +1,16 @@
 """The local servers of a work directory: their processes and their API."""
 
+import contextlib
 import http.client
 import json
 import os
-import select
 import signal
 import subprocess
+import time
 from pathlib import Path
 from typing import Any
+
+import psutil
 
 from verdicts import Inconclusive, NotYet
 
@@ -15,32 +18,41 @@ OLD_VERSION, NEW_VERSION = "2.6.2", "2.7.2"
 PROGRAMS = Path(__file__).resolve().parents[2] / ".cache" / "bao"
 
 
-def open_processes(text: str) -> list[int]:
-    """Returns handles of the processes with this text, a path of the seed, in their arguments."""
-    handles = []
-    for entry in Path("/proc").glob("[0-9]*"):
-        try:
-            if text.encode() in (entry / "cmdline").read_bytes():
-                handles.append(os.pidfd_open(int(entry.name)))
-        except OSError:
-            continue
-    return handles
+def find_processes(text: str) -> list[psutil.Process]:
+    """Returns the processes with this text, a path of the seed, in their arguments."""
+    found = []
+    for pid in psutil.pids():
+        with contextlib.suppress(psutil.Error):
+            process = psutil.Process(pid)
+            if any(text in word for word in process.cmdline()):
+                found.append(process)
+    return found
+
+
+def signal_all(processes: list[psutil.Process], sent: signal.Signals) -> None:
+    for process in processes:
+        with contextlib.suppress(psutil.NoSuchProcess):
+            process.send_signal(sent)
+
+
+def has_ended(process: psutil.Process) -> bool:
+    try:
+        # The first thread may be a zombie while others still hold the ports.
+        is_zombie = process.status() == psutil.STATUS_ZOMBIE and process.num_threads() == 1
+    except psutil.NoSuchProcess:
+        return True
+    return is_zombie or not process.is_running()
 
 
 def end_processes(text: str, first: signal.Signals = signal.SIGKILL) -> int:
     """Ends those processes, waits until they are gone, and returns their number."""
-    handles = open_processes(text)
+    processes = find_processes(text)
     for sent in (first, signal.SIGKILL):
-        for handle in handles:
-            try:
-                signal.pidfd_send_signal(handle, sent)
-            except ProcessLookupError:
-                continue
-        for handle in handles:
-            select.select([handle], [], [], 20)
-    for handle in handles:
-        os.close(handle)
-    return len(handles)
+        signal_all(processes, sent)
+        end = time.monotonic() + 20
+        while not all(map(has_ended, processes)) and time.monotonic() < end:
+            time.sleep(0.01)
+    return len(processes)
 
 
 def find_group(member: str) -> str:
@@ -117,19 +129,14 @@ class Servers:
         return f"-config={self.node(member)}/config.hcl"
 
     def is_running(self, member: str) -> bool:
-        handles = open_processes(self.argument(member))
-        for handle in handles:
-            os.close(handle)
-        return bool(handles)
+        return bool(find_processes(self.argument(member)))
 
     def stop(self, member: str, first: signal.Signals = signal.SIGTERM) -> bool:
         """Ends a member, and returns true if it ran."""
         return end_processes(self.argument(member), first) > 0
 
     def send_signal(self, member: str, sent: signal.Signals) -> None:
-        for handle in open_processes(self.argument(member)):
-            signal.pidfd_send_signal(handle, sent)
-            os.close(handle)
+        signal_all(find_processes(self.argument(member)), sent)
 
     def start(self, member: str) -> None:
         """Starts a member on the configuration that is on its disk, as a supervisor does."""
