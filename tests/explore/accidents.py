@@ -18,6 +18,8 @@ from world import Run, World
 
 # The commands that may change something until all voters are back.
 COMMANDS = 4
+# A stale deployment. It also happens in an outage, when no member takes a write.
+STALE = "old-configuration"
 
 
 def return_old_disk(world: World, member: str) -> None:
@@ -66,7 +68,7 @@ def apply_old_configuration(world: World, _: str) -> None:
     release = json.loads(file.read_text())
     release["history"].append(release["history"][0])
     file.write_text(json.dumps(release))
-    for member in world.members[1:]:
+    for member in list(world.servers.ports)[1:]:
         world.servers.stop(member, signal.SIGKILL)
 
 
@@ -79,7 +81,7 @@ ACCIDENTS: dict[str, Callable[[World, str], object]] = {
     "paused": lambda world, member: world.servers.send_signal(member, signal.SIGSTOP),
     "no-peer": remove_peer,
     "own-cluster": initialise,
-    "old-configuration": apply_old_configuration,
+    STALE: apply_old_configuration,
     "revoked-token": lambda world, _: None,
 } | (OBSTACLES if is_isolated() else {})
 
@@ -114,7 +116,10 @@ def strike(world: World, step: Step) -> set[str]:
         if kind not in ACCIDENTS:
             raise Inconclusive(f"{kind} is no accident, or needs root")
         try:
-            retry(lambda: write(world, paused))
+            if kind == STALE:
+                is_served(world, paused)
+            else:
+                retry(lambda: write(world, paused))
             ACCIDENTS[kind](world, member)
         except NotYet as error:
             raise Inconclusive(f"{kind} cannot happen to {member}: {error}") from None

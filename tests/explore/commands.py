@@ -111,6 +111,10 @@ def scale(world: World, step: Step) -> None:
     operate(world, step, ["--voters", "3"], lambda: replace(world.cluster, voters=3))
 
 
+def restart(world: World, step: Step) -> None:
+    operate(world, step, [], lambda: world.cluster)
+
+
 def upgrade(world: World, step: Step) -> None:
     operate(world, step, ["--to", NEW_VERSION], lambda: replace(world.cluster, version=NEW_VERSION))
 
@@ -238,6 +242,7 @@ def cleanup(world: World, step: Step) -> None:
 STEPS: dict[str, Callable[[World, Step], None]] = {
     "migrate-raft": migrate_raft,
     "scale": scale,
+    "restart": restart,
     "upgrade": upgrade,
     "migrate-seal": migrate_seal,
     "rotate-keys": rotate_keys,

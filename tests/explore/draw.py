@@ -2,7 +2,7 @@
 
 from random import Random
 
-from accidents import ACCIDENTS
+from accidents import ACCIDENTS, STALE
 from obstacles import OBSTACLES
 from script import Step
 from servers import OLD_VERSION
@@ -19,6 +19,7 @@ MOMENTS = {
     "overwrite": "plan-overwrite give-up-data save-last-writes replace-stores rejoin-members",
     "scale": "back-up add-members join await-voters compare-entries",
     "upgrade": "try-change set-version roll-members save-return-point save-return-point",
+    "restart": "back-up try-change roll-members roll-members",
     "migrate-seal": "try-change add-seal roll-members roll-members settle-seal",
     "rotate-keys": "back-up try-change make-keys make-keys activate-keys update-unseal-secret",
     "repair": "examine-members save-stores recover-quorum rejoin-members rejoin-members",
@@ -32,7 +33,7 @@ UNDO_MOMENTS = {
     "migrate-seal": "update-unseal-secret add-seal",
 }
 # The accidents inside a run, and those that only a whole cluster can have.
-IN_A_RUN = ["lost-disk", "damaged-store"] * 2 + ["down", "paused", "cut-off"]
+IN_A_RUN = ["lost-disk", "damaged-store"] * 2 + ["down", "paused", "cut-off"] + [STALE] * 2
 NEEDS_ALL = ["old-disk", "no-peer"]
 
 
@@ -41,10 +42,12 @@ def draw_shape(random: Random) -> dict[str, str]:
     return {"shares": str(shares), "threshold": str(threshold)}
 
 
-def draw_source(seed: int) -> Step:
+def draw_source(seed: int, has_accidents: bool) -> Step:
     random = Random(f"{seed}/source")
     seal = random.choice(["shamir", "shamir", "shamir", "static", "transit"])
     options = {"seal": seal, "keys": random.choice(["file", "secret", "secret-only"])}
+    # `rollback --keep-writes` would bring namespaces to the source, which most runbooks refuse.
+    options |= {"namespaces": "yes"} if has_accidents else {}
     return Step("source", options | (draw_shape(random) if seal == "shamir" else {}))
 
 
@@ -70,6 +73,7 @@ def weigh_steps(world: World, last_change: str) -> dict[str, float]:
         "rotate-keys": keys if cluster.shares.values else 1,
         "migrate-seal": seal if cluster.shares.values else 1,
         "upgrade": 3 if cluster.version == OLD_VERSION else 0,
+        "restart": 2,
         "scale": 2 if cluster.voters == 1 else 0,
         "step-down": 2 if cluster.voters > 1 else 0,
         "repair": 5 if cluster.voters > 1 else 0,
@@ -153,26 +157,32 @@ def draw_second_accident(random: Random, world: World) -> Step:
     return Step("lose-disk-in-repair", disks | repair | before | then)
 
 
+def draw_in_a_run(random: Random, name: str, kinds: list[str]) -> dict[str, str]:
+    """Draws the moment at which a run is killed, and the accident that follows."""
+    fault = {"kill": "baoctl", "after": random.choice(MOMENTS[name].split())}
+    return fault | {"meanwhile": "accident", "what": random.choice(kinds)}
+
+
 def draw_accident(seed: int, world: World, earlier: list[Step]) -> Step:
     """Draws one or two accidents of three voters, or one inside a run that is killed."""
     random, cluster = Random(f"{seed}/{len(earlier)}"), world.cluster
     if cluster.storage == "file":
         others = ["migrate-raft"] * (cluster.seal.kind == "shamir")
         runbook = random.choice(["migrate-raft-direct"] * 2 + others)
-        return Step("migrate-raft", {"runbook": runbook, "voters": random.choice("133333")})
+        options = {"runbook": runbook, "voters": random.choice("133333")}
+        stale = draw_in_a_run(random, "migrate-raft", [STALE]) if random.random() < 0.3 else {}
+        return Step("migrate-raft", options | stale)
     if cluster.voters == 1 or random.random() < 0.3:
         return draw_second_accident(random, world)
     where = {"member": str(random.randrange(3))} | random.choice([{}, {}, {"cleanup": "yes"}])
-    runs = ["upgrade"] * (cluster.version == OLD_VERSION)
+    runs = ["restart"] + ["upgrade"] * (cluster.version == OLD_VERSION)
     runs += ["rotate-keys", "migrate-seal"] * bool(cluster.shares.values)
     if runs and random.random() < 0.2:
         name = random.choice(runs)
-        fault = {"kill": "baoctl", "after": random.choice(MOMENTS[name].split())}
-        kinds = [it for it in IN_A_RUN if it in ACCIDENTS]
-        accident = {"meanwhile": "accident", "what": random.choice(kinds)}
-        return Step(name, draw_options(random, world, name, 0) | fault | accident | where)
+        accident = draw_in_a_run(random, name, [it for it in IN_A_RUN if it in ACCIDENTS])
+        return Step(name, draw_options(random, world, name, 0) | accident | where)
     # Nothing serves after the old configuration, so nothing can follow it.
-    first = random.choice([it for it in ACCIDENTS if it != "old-configuration"])
+    first = random.choice([it for it in ACCIDENTS if it != STALE])
     second = random.choice([it for it in ACCIDENTS if it not in NEEDS_ALL])
     kinds = random.choice([[first, second], [first, second], [first], [second]])
     is_impatient = bool(OBSTACLES.keys() & kinds) and random.random() < 0.5

@@ -82,7 +82,7 @@ class Episode:
 
     def take_steps(self) -> None:
         seed, replay = self.outcome.seed, self.settings.replay
-        steps = [replay[0] if replay else draw_source(seed)]
+        steps = [replay[0] if replay else draw_source(seed, self.settings.draws_accidents)]
         self.transcript.add_step(steps[0])
         self.world.start(steps[0], seed)
         draw = draw_accident if self.settings.draws_accidents else draw_step

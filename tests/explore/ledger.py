@@ -9,7 +9,7 @@ Contents = dict[str, str]
 
 @dataclass
 class Register:
-    """One secret, token or version of a transit key. A value of `None` means that it is absent."""
+    """A secret, a mount or another thing of the client. A value of `None` means that it is absent."""
 
     history: list[tuple[int, str | None]] = field(default_factory=lambda: [(0, None)])
     # A change without an answer may take effect at any time, so no other one follows it.

@@ -1,5 +1,6 @@
 """The client that changes data all the time, and the reader of its changes in a store."""
 
+import gzip
 import json
 import random
 import re
@@ -16,14 +17,20 @@ from verdicts import NotYet, require
 PACE = 0.15
 # Names of each kind that are in use at a time, and changes after which one is left alone.
 SLOTS, CHANGES = 4, 5
+# The weights of the kinds that cost a server most. The others have 1.
+RARE = {"policy": 0.5, "mount": 0.3, "namespace": 0.15}
 
 
 def read_contents(entries: dict[str, bytes]) -> Contents:
-    """Finds the client's secrets, tokens and transit keys among decrypted entries."""
+    """Finds what the client has made among decrypted entries."""
     contents, current, versions = {}, {}, set()
     for path, value in entries.items():
         if found := re.fullmatch(r"logical/[^/]+/(explore-\w+-\d+)", path):
             contents[found[1]] = json.loads(value)["value"]
+        elif re.fullmatch(r"core/(mounts|namespaces)(/[^/]+)?", path):
+            contents |= dict.fromkeys(list_paths(value), "present")
+        elif found := re.fullmatch(r"sys/policy/(explore-[\w-]+)", path):
+            contents[found[1]] = json.loads(value)["Raw"].split('"')[1]
         elif b"explore-" not in value:
             continue
         elif re.match(r"logical/[^/]+/policy/explore-", path):
@@ -38,6 +45,14 @@ def read_contents(entries: dict[str, bytes]) -> Contents:
         elif path.startswith("sys/token/id/") and (token := json.loads(value))["num_uses"] >= 0:
             contents[token["meta"]["name"]] = "valid"
     return contents | dict(current.items() & versions)
+
+
+def list_paths(entry: bytes) -> list[str]:
+    """Lists the client's mounts or namespaces in a row or a table, but none that is removed."""
+    # A storage without transactions has one compressed table.
+    table = json.loads(gzip.decompress(entry[1:]) if entry.startswith(b"G") else entry)
+    rows = (it for it in table.get("entries", [table]) if not it.get("tainted"))
+    return [it["path"].rstrip("/") for it in rows if it["path"].startswith("explore-")]
 
 
 def name_version(key: dict[str, str]) -> str:
@@ -68,8 +83,9 @@ def fetch_store(servers: Servers, member: str, marker: str) -> tuple[Store, byte
 class Client:
     """Makes one change after the other, each through any member. Holding `lock` pauses it."""
 
-    def __init__(self, servers: Servers, seed: int) -> None:
+    def __init__(self, servers: Servers, seed: int, adds_namespaces: bool) -> None:
         self.servers = servers
+        self.adds_namespaces = adds_namespaces
         self.random = random.Random(f"{seed}/client")
         self.ledger = Ledger()
         self.lock = threading.Lock()
@@ -104,6 +120,9 @@ class Client:
                 return member
         return None
 
+    def is_on_raft(self, member: str) -> bool:
+        return b'"raft"' in self.servers.send(member, "GET", "sys/seal-status")[1]
+
     def make_name(self, kind: str) -> str:
         self.count += 1
         return f"explore-{kind}-{self.count}"
@@ -114,15 +133,20 @@ class Client:
             "versioned": self.check_and_set,
             "token": self.create_or_revoke,
             "transit": self.rotate,
+            "policy": self.write_or_delete_policy,
+            "mount": self.mount_or_unmount,
         }
-        slot = (self.random.choice(list(changes)), self.random.randrange(SLOTS))
-        kind = slot[0]
+        # Most runbooks refuse a source that has one.
+        if self.adds_namespaces and self.is_on_raft(member):
+            changes["namespace"] = self.add_or_remove_namespace
+        [kind] = self.random.choices(list(changes), [RARE.get(it, 1) for it in changes])
+        slot = (kind, self.random.randrange(SLOTS))
         name, done = self.slots.pop(slot, None) or (self.make_name(kind), 0)
         try:
             changes[kind](member, name, done)
         except NotYet:
             return
-        if done + 1 < (2 if kind == "token" else CHANGES):
+        if done + 1 < (2 if kind in ("token", "mount", "namespace") else CHANGES):
             self.slots[slot] = (name, done + 1)
 
     def record(self, name: str, value: str | None, *request: Any) -> Any:
@@ -163,6 +187,26 @@ class Client:
         path, body = (f"{name}/rotate", {}) if done else (name, {"type": "ed25519"})
         key = self.servers.call(member, "PUT", f"transit/keys/{path}", body)["data"]
         self.ledger.acknowledge(name_version(key["keys"][str(key["latest_version"])]), "present")
+
+    def write_or_delete_policy(self, member: str, name: str, done: int) -> None:
+        path, value = f"sys/policies/acl/{name}", f"legacy/{done}"
+        if done + 1 == CHANGES:
+            self.record(name, None, member, "DELETE", path)
+        else:
+            rules = f'path "{value}" {{ capabilities = ["read"] }}'
+            self.record(name, value, member, "PUT", path, {"policy": rules})
+
+    def mount_or_unmount(self, member: str, name: str, done: int) -> None:
+        self.add_or_remove(member, name, "sys/mounts", None if done else {"type": "kv"})
+
+    def add_or_remove_namespace(self, member: str, name: str, done: int) -> None:
+        self.add_or_remove(member, name, "sys/namespaces", None if done else {})
+
+    def add_or_remove(self, member: str, name: str, table: str, row: dict[str, str] | None) -> None:
+        if row is None:
+            self.record(name, None, member, "DELETE", f"{table}/{name}")
+        else:
+            self.record(name, "present", member, "PUT", f"{table}/{name}", row)
 
     def write_marker(self) -> str:
         """Writes a secret while the client is paused. A member that has it has all before it."""

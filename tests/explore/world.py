@@ -101,7 +101,7 @@ class World:
         self.cluster = Cluster(seal, self.holdings.remember(shares))
         if values and self.holdings.habit != "secret-only":
             self.holdings.file = self.holdings.copy_shares(shares)
-        self.client = Client(self.servers, seed)
+        self.client = Client(self.servers, seed, source.get("namespaces") == "yes")
 
     def start_source(self, name: str, flags: list[str]) -> Servers:
         program = self.directory / "explorer" / f"bao-{name}"
