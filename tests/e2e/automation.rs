@@ -138,7 +138,7 @@ pub fn full_backup_job_of_the_platform_is_run_and_verified() -> Figures {
             "restartPolicy": "Never",
             "securityContext": {"runAsUser": 100, "runAsGroup": 1000, "fsGroup": 1000},
             "containers": [{"name": "it", "image": "quay.io/openbao/openbao:2.6.2", "command": command,
-                "env": [{"name": "BAO_ADDR", "value": "http://openbao:8200"}, {"name": "BAO_TOKEN", "valueFrom": token}],
+                "env": [{"name": "BAO_ADDR", "value": "http://openbao-active:8200"}, {"name": "BAO_TOKEN", "valueFrom": token}],
                 "volumeMounts": [{"name": "scripts", "mountPath": "/scripts"}, {"name": "backup", "mountPath": "/backup"}]}],
             "volumes": [{"name": "scripts", "configMap": {"name": "vault-backup"}},
                 {"name": "backup", "persistentVolumeClaim": {"claimName": "vault-backup"}}],
