@@ -166,7 +166,7 @@ impl HealthCheck<'_> {
 }
 
 impl HealthReport {
-    fn list_failed(&self) -> impl Iterator<Item = &str> {
+    pub(super) fn list_failed(&self) -> impl Iterator<Item = &str> {
         let failed = self
             .findings
             .iter()

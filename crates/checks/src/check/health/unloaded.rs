@@ -5,7 +5,6 @@ use itertools::Itertools;
 use super::{HealthCheck, HealthReport};
 use crate::check::Findings;
 use baoctl_bao::SealStatus;
-use baoctl_core::model::CheckStatus;
 
 const CONFIG: &str = "server-config";
 
@@ -40,10 +39,6 @@ impl HealthCheck<'_> {
 impl HealthReport {
     /// True if nothing has failed, and no server has yet started on the members' next configuration.
     pub fn needs_trial(&self) -> bool {
-        self.has_unloaded
-            && self
-                .findings
-                .iter()
-                .all(|it| it.status != CheckStatus::Fail)
+        self.has_unloaded && self.list_failed().next().is_none()
     }
 }
