@@ -137,12 +137,14 @@ impl RunningAction {
             return;
         };
         // Bytes predict the remaining time better than entries, which differ in size.
-        let main = self
+        let bars = self
             .counts()
-            .find_map(|(unit, count)| Some((unit, count.done, count.total.filter(|t| *t > 0)?)));
+            .filter_map(|(unit, count)| Some((unit, count.done, count.total.filter(|t| *t > 0)?)));
+        // A finished count may be that of an earlier pass.
+        let main = bars.min_by_key(|(_, done, total)| done >= total);
         if let Some((unit, done, total)) = main {
             let has_rate = screen.width() >= MIN_WIDTH_FOR_RATE;
-            if self.bar_style.is_none_or(|(shown, _)| shown != unit) {
+            if self.bar_style.is_none_or(|(shown, _)| shown != unit) || done < bar.position() {
                 bar.reset_eta();
             }
             if self.bar_style.replace((unit, has_rate)) != Some((unit, has_rate)) {

@@ -1,7 +1,7 @@
 //! Migration by a written store.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::client::Client;
 use crate::cluster::wait_for;
@@ -25,14 +25,14 @@ pub fn full_direct_route_keeps_each_acknowledged_write() -> Figures {
     println!("    more than a restart, median of {count}: {more:.2} s (target: 2 s)");
     for (part, mut seconds) in parts {
         seconds.sort_by(f64::total_cmp);
-        println!("      {part:<32} {:>6.2} s", seconds[seconds.len() / 2]);
+        println!("      {part:<36} {:>6.2} s", seconds[seconds.len() / 2]);
     }
     figures
 }
 
 /// Also returns the seconds that a client waits longer than for a restart of the pod.
 ///
-/// Adds both waits and the seconds of each action to `parts`.
+/// Adds both waits, and the seconds of the command and of each action, to `parts`.
 fn migrate_after_restart(parts: &mut BTreeMap<String, Vec<f64>>) -> (f64, Figures) {
     let release = Release::install(
         "direct",
@@ -47,12 +47,26 @@ fn migrate_after_restart(parts: &mut BTreeMap<String, Vec<f64>>) -> (f64, Figure
     let restart = client.end();
     println!("    after the deletion of the pod: {restart:.1} s");
     let client = Client::start_for_timing(&release);
+    let began = Instant::now();
     let output = release.run(&release.with_consent(&DIRECT)).expect(0);
+    let whole = began.elapsed().as_secs_f64();
     let gap = client.end();
-    let actions = output.summary()["outage_parts"].as_array().unwrap().iter();
-    let actions = actions.map(|it| (it[0].as_str().unwrap(), it[1].as_f64().unwrap()));
-    for (part, seconds) in actions.chain([("client: restart", restart), ("client: move", gap)]) {
-        parts.entry(part.to_owned()).or_default().push(seconds);
+    let mut seconds = BTreeMap::from([
+        ("client: restart".to_owned(), restart),
+        ("client: move".to_owned(), gap),
+        ("whole command".to_owned(), whole),
+    ]);
+    for event in &output.events {
+        if let (Some(step), Some(action), Some(took)) = (
+            event["step"].as_str(),
+            event["action"].as_str(),
+            event["seconds"].as_f64(),
+        ) {
+            *seconds.entry(format!("{step}/{action}")).or_default() += took;
+        }
+    }
+    for (part, took) in seconds {
+        parts.entry(part).or_default().push(took);
     }
     let client = Some(gap);
     let figures = verify_migration(&release, &output);

@@ -6,6 +6,7 @@ use std::io::Cursor;
 use std::path::Path;
 use std::process::Command;
 
+use baoctl_bao::Node;
 use baoctl_core::model::SilentMeter;
 use baoctl_storage::{
     ConvertOptions, DataSource, ReadOptions, SnapshotReader, SourceState, StoreVoter,
@@ -59,7 +60,7 @@ fn write_store(entries: &Entries, directory: &Path) -> std::path::PathBuf {
         id: "one".to_owned(),
         address: "https://one:8201".to_owned(),
     };
-    baoctl_storage::write_store(&snapshot, &voter, &store).unwrap();
+    baoctl_storage::write_edited_store(&snapshot, &[].into(), &[voter], &store).unwrap();
     store
 }
 
@@ -203,6 +204,57 @@ fn server_that_does_not_read_a_written_store_is_sent_to_another_runbook_before_t
     assert_back(&target);
     let offline = ["--json", "--runbook=operator-migrate", "--voters=1"];
     assert_compared_on(&target.run(&[&MIGRATE[..], &offline].concat()).summary(), 1);
+}
+
+/// The nine steps restart their scratch node after its restore, in place of waiting for its seal.
+#[test]
+fn trial_starts_one_server_on_a_written_store_or_restarts_one_after_its_restore() {
+    let note_start = r#"case "$2" in *scratch*)
+        if [ -e "$(dirname "${2#*=}")/data/vault.db" ]; then echo data; else echo empty; fi >>"$0.starts";;
+    esac"#;
+    for (runbook, starts) in [(DIRECT, "data\n"), ("migrate-raft", "empty\ndata\n")] {
+        let target = wrapped_source(&work::bao(), note_start, &[]);
+        let events = target.migrate(runbook, "test-keys").events();
+        let noted = fs::read_to_string(target.path("bao.starts")).unwrap();
+        assert_eq!(noted, starts, "{runbook}");
+        let is_decrypted = |it: &Value| {
+            let summary = it["summary"].as_str().unwrap_or_default();
+            it["action"] == "trial-restore" && summary.contains("entries decrypted")
+        };
+        assert!(events.iter().any(is_decrypted), "{events:?}");
+    }
+}
+
+/// Only with a total does a terminal show the time that is left.
+#[test]
+fn each_pass_over_the_data_has_a_total() {
+    let target = TestTarget::with_source(&["--entries=50"]);
+    let events = target.migrate(DIRECT, "migrate").events();
+    for action in [
+        "back-up",
+        "trial-restore",
+        "copy-sealed-data",
+        "write-store",
+    ] {
+        let is_count = |it: &&Value| it["event"] == "progress" && it["action"] == action;
+        let first = events.iter().find(is_count).unwrap();
+        assert!(first["total"].as_u64() >= Some(50), "{first}");
+    }
+}
+
+#[test]
+fn follower_joins_while_the_one_before_it_hangs() {
+    let target = TestTarget::with_source(&["--entries=50"]);
+    let run = ["--json", "--runbook", DIRECT];
+    let mut running = target.start(&[&MIGRATE[..], &run].concat());
+    running
+        .until(|it| it["event"] == "waiting" && it.to_string().contains("openbao-1 takes share"));
+    let hanging = target.pid("openbao-1");
+    crate::target::signal(hanging, libc::SIGSTOP);
+    let status = || crate::target::wait(target.node("openbao-2").seal_status());
+    crate::target::soon("its unseal", || status().is_ok_and(|it| !it.sealed));
+    crate::target::signal(hanging, libc::SIGCONT);
+    assert_eq!(running.end(), 0);
 }
 
 /// Removing entries makes the server merge the pages that baoctl wrote.

@@ -13,7 +13,8 @@ use baoctl_bao::{Keys, Node};
 use baoctl_core::journal::Armed;
 use baoctl_core::model::Meter;
 use baoctl_storage::barrier::offline::EntryEdits;
-use baoctl_storage::{StoreVoter, write_store};
+use baoctl_storage::snapshot::RAFT_TLS;
+use baoctl_storage::{StoreVoter, write_edited_store};
 
 /// The result of a trial of the members as the switch will make them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,11 +27,43 @@ pub struct TriedTarget {
     pub server_name: Option<String>,
 }
 
+/// The data of a scratch server.
+#[derive(Clone, Copy)]
+pub struct ScratchStore<'a> {
+    /// The snapshot of which its store is written.
+    pub snapshot: &'a Path,
+    /// A Raft TLS keyring to add. Without one, the server waits for an election timeout.
+    pub raft_tls: Option<&'a [u8]>,
+}
+
+impl<'a> ScratchStore<'a> {
+    /// Returns the entries of a snapshot, and no others.
+    pub fn of(snapshot: &'a Path) -> Self {
+        Self {
+            snapshot,
+            raft_tls: None,
+        }
+    }
+
+    /// Writes the store, and returns the seconds that it took.
+    pub async fn write(self, voter: StoreVoter, to: &Path) -> Result<f64> {
+        let (from, to, began) = (self.snapshot.to_owned(), to.to_owned(), Instant::now());
+        let add = |value: &[u8]| (RAFT_TLS.to_owned(), Some(value.to_vec()));
+        let edits = EntryEdits::from_iter(self.raft_tls.map(add));
+        let write = move || write_edited_store(&from, &edits, &[voter], &to);
+        let written = baoctl_core::model::spawn_blocking(write).await;
+        written.map_err(|error| refused!("a background task failed: {error}"))??;
+        Ok(began.elapsed().as_secs_f64())
+    }
+}
+
 /// The scratch server to start. The default is an empty one.
 #[derive(Clone, Copy, Default)]
 pub struct ScratchOptions<'a> {
-    /// The snapshot of which its store is written.
-    pub snapshot: Option<&'a Path>,
+    /// Its data.
+    pub store: Option<ScratchStore<'a>>,
+    /// True if the server's program will do, without the unit or container of a host.
+    pub is_plain: bool,
     /// The version of [`RaftSwitch::version`].
     pub version: Option<&'a str>,
     /// Starts it as a member on Raft would start after this change.
@@ -42,21 +75,13 @@ pub struct ScratchOptions<'a> {
 }
 
 impl<'a> ScratchOptions<'a> {
-    /// Returns a server without a seal.
-    pub fn new(snapshot: Option<&'a Path>, version: Option<&'a str>) -> Self {
-        Self {
-            snapshot,
-            version,
-            ..Self::default()
-        }
-    }
-
     /// Returns a server with the set-up and the seal of a member after a change.
     pub fn after(change: &'a ServerChange, snapshot: &'a Path) -> Self {
         Self {
+            store: Some(ScratchStore::of(snapshot)),
             change: Some(change),
             needs_seal: true,
-            ..Self::new(Some(snapshot), None)
+            ..Self::default()
         }
     }
 }
@@ -87,14 +112,6 @@ impl StartedScratch {
     }
 }
 
-/// Writes the store of a scratch server, and returns the seconds that it took.
-pub async fn write_scratch_store(snapshot: &Path, voter: StoreVoter, to: &Path) -> Result<f64> {
-    let (from, to, began) = (snapshot.to_owned(), to.to_owned(), Instant::now());
-    let written = baoctl_core::model::spawn_blocking(move || write_store(&from, &voter, &to)).await;
-    written.map_err(|error| refused!("a background task failed: {error}"))??;
-    Ok(began.elapsed().as_secs_f64())
-}
-
 /// Starts and removes the scratch server.
 #[async_trait]
 pub trait ScratchServer: Send + Sync {
@@ -110,6 +127,12 @@ pub trait ScratchServer: Send + Sync {
     /// Returns the last lines of the log of that server.
     async fn scratch_log(&self, _lines: usize) -> Result<Vec<String>> {
         Err(Error::Refused(NO_WRITTEN_STORE.to_owned()))
+    }
+    /// Ends the sleep of that server after a restore by a restart, where one keeps its data.
+    ///
+    /// Elsewhere the server seals itself 5 s later.
+    async fn wake_scratch(&self, _: &Armed) -> Result<()> {
+        Ok(())
     }
     /// Removes the scratch server with its data.
     async fn discard_scratch(&self, armed: &Armed) -> Result<()>;

@@ -13,7 +13,7 @@ use super::external_sort::ExternalSorter;
 use super::key::{hide_from_mount, is_vital, key_to_path};
 use super::snapshot::{Meta, RAFT_TLS, SnapshotReader, Written, entry_length, write};
 use baoctl_core::files::{PrivateFile, file_error};
-use baoctl_core::model::{Meter, Unit};
+use baoctl_core::model::Meter;
 
 /// The entries of the seal. While they do not change, the same unseal keys open it.
 pub const SEAL_MATERIAL: [&str; 5] = [
@@ -210,9 +210,8 @@ pub fn edit_snapshot(
 ) -> Result<Conversion> {
     let mut converter = Converter::new(options)?;
     let mut data = DataSummary::default();
-    while let Some((key, value)) = archive.next_entry()? {
+    while let Some((key, value)) = archive.next_counted(meter)? {
         data.entries += 1;
-        meter.advance(Unit::Entries, 1);
         if !edits.contains_key(key) {
             converter.add(key, value, Digest::of(value))?;
         }

@@ -54,12 +54,13 @@ pub use error::{DataFileProblem, Result, StorageError, StorageError as Error};
 pub use parity::{Parity, ParityOptions, parity};
 pub use raft_log::{find_index_beyond, has_log_entries, is_damaged_log};
 pub use raft_store::{SavedStore, StoreLabel, save_store};
+pub use raft_tls::make_raft_tls;
 pub use replay::save_replayed_store;
 pub use snapshot::{
     Diff, Inspection, SnapshotDigests, SnapshotReader, Verified, diff_entries, inspect,
     read_raft_tls, verify,
 };
-pub use store_writer::{StoreVoter, write_edited_store, write_recovered_store, write_store};
+pub use store_writer::{StoreVoter, write_edited_store, write_recovered_store};
 
 /// Waits for a thread, and passes its panic on.
 fn join<T>(thread: std::thread::ScopedJoinHandle<'_, T>) -> T {

@@ -28,13 +28,21 @@ use x509_cert::time::{Time, Validity};
 use x509_cert::{SubjectPublicKeyInfo, TbsCertificate};
 use zeroize::Zeroizing;
 
+use super::barrier::Barrier;
+use super::snapshot::RAFT_TLS;
+
 /// The length of a number of the curve.
 const NUMBER_BYTES: usize = 66;
 /// Room for the keyring and its tag, so that no copy of the key is left by a larger allocation.
 const CAPACITY: usize = 4096;
 
-/// Returns a new keyring in plain text. Its leader replaces the key after a day, like its own.
-pub(super) fn make_keyring() -> Option<Vec<u8>> {
+/// Returns a new keyring as a server stores it. Its leader replaces the key after a day, like its own.
+pub fn make_raft_tls(barrier: &Barrier) -> Option<Vec<u8>> {
+    barrier.encrypt_entry(RAFT_TLS, make_keyring()?).ok()
+}
+
+/// Returns a new keyring in plain text.
+fn make_keyring() -> Option<Vec<u8>> {
     let mut secret = Zeroizing::new([0; NUMBER_BYTES]);
     SystemRandom::new().fill(&mut *secret).ok()?;
     // 521 bits.

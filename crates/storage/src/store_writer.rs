@@ -17,7 +17,7 @@ use super::error::{Result, StorageError};
 use super::raft_store::{
     CONFIG, ConfigurationValue, DATA, EditedEntries, IndexValue, LAST_INDEX, MEMBERS, Server,
 };
-use super::raft_tls::make_keyring;
+use super::raft_tls::make_raft_tls;
 use super::snapshot::{RAFT_TLS, SnapshotReader};
 use baoctl_core::files::{PrivateFile, file_error};
 use baoctl_core::model::strip_scheme;
@@ -41,12 +41,8 @@ pub struct StoreVoter {
 }
 
 /// Writes the entries of a snapshot as a store, which appears whole or not at all.
-pub fn write_store(snapshot: &Path, voter: &StoreVoter, out: &Path) -> Result<()> {
-    let voters = std::slice::from_ref(voter);
-    write_edited_store(snapshot, &EntryEdits::new(), voters, out)
-}
-
-/// Writes such a store, in which entries are added, replaced or removed. Each voter needs the same.
+///
+/// `edits` add, replace or remove entries. Each voter needs the same store.
 pub fn write_edited_store(
     snapshot: &Path,
     edits: &EntryEdits,
@@ -67,8 +63,7 @@ pub fn write_recovered_store(
     (voter, index): (StoreVoter, u64),
     out: &Path,
 ) -> Result<()> {
-    let keyring = barrier.and_then(|it| it.encrypt_entry(RAFT_TLS, make_keyring()?).ok());
-    edits.insert(RAFT_TLS.to_owned(), keyring);
+    edits.insert(RAFT_TLS.to_owned(), barrier.and_then(make_raft_tls));
     write_store_at(
         SnapshotReader::open_again(snapshot)?,
         &edits,

@@ -376,8 +376,8 @@ impl ScratchServer for ScriptedPlatform {
     ) -> Result<StartedScratch> {
         self.discard_scratch(armed).await?;
         let entries = options
-            .snapshot
-            .map(data_dir::unpack)
+            .store
+            .map(|it| data_dir::unpack(it.snapshot))
             .transpose()?
             .map(Arc::new);
         let name = if entries.is_some() {

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use futures_util::future::join_all;
+
 use super::prelude::*;
 use super::support::cluster::check_no_raft_files;
 
@@ -34,13 +36,19 @@ impl Action for PrepareFollowers {
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        let (mut nodes, mut attach) = (BTreeMap::new(), Vec::new());
-        for member in ctx.followers() {
-            if ctx.platform.instance(&member).await?.is_some() {
-                continue;
+        let followers = ctx.followers();
+        ctx.meter
+            .waiting(&format!("nodes for {}", followers.join(", ")));
+        let prepare = async |member: &String| {
+            if ctx.platform.instance(member).await?.is_some() {
+                return Ok(None);
             }
-            ctx.meter.waiting(&format!("a node for {member}"));
-            if let Some(node) = ctx.platform.prepare_follower(&member, &armed).await? {
+            ctx.platform.prepare_follower(member, &armed).await
+        };
+        let placed = join_all(followers.iter().map(prepare)).await;
+        let (mut nodes, mut attach) = (BTreeMap::new(), Vec::new());
+        for (member, node) in followers.into_iter().zip(placed) {
+            if let Some(node) = node? {
                 attach.extend(ctx.platform.measure_attach(&member).await?);
                 nodes.insert(member, node);
             }

@@ -11,7 +11,9 @@ use std::sync::OnceLock;
 use tokio::time::Instant;
 
 use super::prelude::*;
-use super::support::cluster::{await_status, reset_cluster, start_members, voter_processes};
+use super::support::cluster::{
+    RESTORED_LINE, await_status, reset_cluster, start_members, voter_processes,
+};
 use super::support::parity::exact::check_converted_snapshot;
 use super::support::release::check_automation_is_suspended;
 use super::support::run_files::{SealedCopyFiles, hash_run_file};
@@ -53,8 +55,6 @@ const REACTION: Duration = Duration::from_secs(30);
 const SEALING: Duration = Duration::from_mins(3);
 /// Time for the last voter to follow a majority, in addition to the time for the data.
 const LAST_VOTER: Duration = Duration::from_secs(5);
-/// The log line of a server with the complete snapshot. It then sleeps 5 s before it seals itself.
-const RESTORED_LINE: &str = "restored user snapshot";
 const LOG_LINES: usize = 200;
 
 async fn observe_cluster(ctx: &Context) -> Result<ClusterState> {

@@ -2,7 +2,10 @@
 
 use super::prelude::*;
 use super::support::target_trial::{TRIAL_CALLS, try_target, waits_for_open_ports};
-use super::support::trial::{TrialData, explain_outdated_trial, run_trial_restore, undo_trial};
+use super::support::trial::{
+    TrialData, check_tables_split, explain_outdated_trial, run_trial_restore, undo_trial,
+    writes_store,
+};
 
 /// See [`super::ActionSpec::TrialRestore`].
 pub struct TrialRestore;
@@ -12,6 +15,9 @@ impl Action for TrialRestore {
     fn title(&self, ctx: &Context) -> String {
         match ctx.auto_seal().map(|it| it.kind) {
             Some(kind) => format!("open a copy on a scratch node with the `{kind}` seal"),
+            None if writes_store(ctx) => {
+                "open a copy on a scratch node and decrypt every entry".to_owned()
+            }
             None => "restore a copy on a scratch node and decrypt every entry".to_owned(),
         }
     }
@@ -41,6 +47,11 @@ impl Action for TrialRestore {
                 "scratch: start on a store of it with the seal, and wait until it unseals itself",
                 "scratch: GET auth/token/lookup-self; only a root token makes the next two calls",
             ]);
+        } else if writes_store(ctx) {
+            calls.remove(5);
+            calls.splice(1..3, calls![
+                "scratch: start on a store of it with a new Raft TLS keyring, PUT sys/unseal with the old key",
+            ]);
         }
         if ctx.platform.has_network() && !waits_for_open_ports(ctx) {
             calls.push(TRIAL_CALLS.to_owned());
@@ -68,6 +79,10 @@ impl Action for TrialRestore {
         };
         let trial = run_trial_restore(ctx, data, None, timings, &armed).await?;
         let mut timings = trial.timings;
+        if timings.store.is_some() && writes_store(ctx) {
+            // `trial-store` has nothing left to do.
+            check_tables_split(ctx).await?;
+        }
         if origin.is_on_raft() {
             // The stores of stopped members are read in helper pods.
             timings.copy += timings.end;

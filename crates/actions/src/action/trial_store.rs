@@ -1,14 +1,15 @@
 //! Starts a scratch node on a written store: its format is internal to OpenBao, and may change.
+//!
+//! With unseal shares, `trial-restore` has done that, unless its store has failed.
 
 use super::prelude::*;
-use super::support::data_keys::split_mount_tables;
 use super::support::run_files::STORE_SNAPSHOT;
+use super::support::scratch_node::start_on_store;
 use super::support::trial::{
-    TrialData, check_cluster_id, convert_copy, explain_outdated_trial, raft_tls_of, remove_scratch,
-    start_on_store, undo_trial,
+    TrialData, check_cluster_id, check_tables_split, convert_copy, explain_outdated_trial,
+    raft_tls_of, remove_scratch, undo_trial,
 };
 use baoctl_storage::EntryFilter;
-use baoctl_storage::barrier::offline::StoredCopy;
 
 /// See [`super::ActionSpec::TrialStore`].
 pub struct TrialStore;
@@ -23,10 +24,8 @@ async fn open_store(ctx: &Context, armed: &Armed) -> Result<Timings> {
     let data = if let Some(given) = ctx.find::<Snapshot>() {
         TrialData::Snapshot(given.with_given_path(ctx))
     } else {
-        let tar = ctx.fact::<Backup>()?.archive;
-        // A table that cannot be split must not show up in the outage.
-        split_mount_tables(ctx, StoredCopy::Archive(tar.clone())).await?;
-        TrialData::LiveArchive(tar)
+        check_tables_split(ctx).await?;
+        TrialData::LiveArchive(ctx.fact::<Backup>()?.archive)
     };
     convert_copy(ctx, data, raft_tls, EntryFilter::Inert, &snapshot).await?;
     let mut timings = ctx.fact()?;
@@ -43,7 +42,8 @@ impl Action for TrialStore {
 
     async fn describe(&self, _: &Context) -> Result<Vec<String>> {
         Ok(calls![
-            "write a vault.db of the copy, with empty mounts, and without audit devices and leases",
+            "unless the scratch node has led on such a store: write a vault.db of the copy, with empty mounts, and \
+             without audit devices and leases",
             "scratch: start on it, unseal it with the old key or the seal, GET sys/health",
             "scratch: remove",
         ])

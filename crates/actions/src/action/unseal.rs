@@ -1,7 +1,6 @@
 //! Unseals members with the temporary, the old or a new key.
 
 use futures_util::StreamExt;
-use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 
 use super::prelude::*;
@@ -9,7 +8,8 @@ use super::support::closed_services::{
     describe_closing, describe_opening, keep_clients_out, open_services,
 };
 use super::support::cluster::{
-    await_cluster_id, await_status, outage_end_mark, start_and_unseal, voter_processes,
+    await_cluster_id, await_status, outage_end_mark, start_and_unseal, unseal_first_and_followers,
+    voter_processes,
 };
 use super::support::keys::{check_old_key_is_stashed, current_keys};
 use super::support::release::start_dependents;
@@ -205,19 +205,7 @@ impl Unseal {
             keep_clients_out(ctx, armed).await;
         }
         let keys = current_keys(ctx).await?;
-        let members = self.needed_members(ctx);
-        let (first, followers) = members.split_at(1);
-        start_and_unseal(ctx, first, &keys, armed).await?;
-        let unseal = async |follower: &String| {
-            start_and_unseal(ctx, std::slice::from_ref(follower), &keys, armed).await?;
-            // It votes only after it has reported to its leader. This call makes it do so at once,
-            // and not after 2.5 s. Source: `periodicLeaderRefresh` of OpenBao.
-            let _ = ctx.node(follower)?.leader().await;
-            Ok(())
-        };
-        // A failure cancels no other unseal: the next try could unseal that member twice.
-        let unsealed = join_all(followers.iter().map(unseal)).await;
-        unsealed.into_iter().collect::<Result<()>>()?;
+        unseal_first_and_followers(ctx, &self.needed_members(ctx), &keys, armed).await?;
         if self.starts_temporary_cluster() {
             let leader = ctx.await_active_member().await?;
             ctx.node(&leader)?
@@ -250,7 +238,7 @@ impl Unseal {
         if restored.sealed.len() > 1 {
             unseal_voters(ctx, &present, &keys, armed, serve).await?;
         } else {
-            start_and_unseal(ctx, &present, &keys, armed).await?;
+            unseal_first_and_followers(ctx, &present, &keys, armed).await?;
             serve.await?;
         }
         for member in &present {
@@ -275,7 +263,7 @@ impl Unseal {
         let keys = current_keys(ctx).await?;
         let needed = self.needed_members(ctx);
         let end = outage_end_mark(ctx, &needed, None).await?;
-        start_and_unseal(ctx, &needed, &keys, armed).await?;
+        unseal_first_and_followers(ctx, &needed, &keys, armed).await?;
         let leader = ctx.await_active_member().await?;
         // It must accept a token from this run's `init` or from the operator.
         let keys = current_keys(ctx).await?;

@@ -9,7 +9,7 @@ use super::data::EntryStatistics;
 use crate::context::sealed_source::{AUTH_TABLES, CLUSTER, MOUNT_TABLES, SALT, SEAL};
 use crate::context::{Result, Snapshot};
 use baoctl_core::files::hash_file;
-use baoctl_core::model::{Meter, Unit};
+use baoctl_core::model::Meter;
 use baoctl_storage::barrier::{KEYRING, SHAMIR_KEY, UNSEAL_KEYS};
 use baoctl_storage::snapshot::Meta;
 use baoctl_storage::{AUDIT_TABLES, SnapshotReader};
@@ -48,10 +48,9 @@ impl SnapshotFile {
         let mut snapshot = SnapshotReader::open(path)?;
         let (mut statistics, mut entries) = (EntryStatistics::default(), BTreeMap::new());
         let mut unsplit_table = None;
-        while let Some((key, value)) = snapshot.next_entry()? {
+        while let Some((key, value)) = snapshot.next_counted(meter)? {
             let bytes = value.len() as u64;
             statistics.add(key, bytes, bytes);
-            meter.advance(Unit::Entries, 1);
             if REQUIRED.contains(&key)
                 || AUDIT_TABLES.contains(&key)
                 || [SALT, SHAMIR_KEY].contains(&key)

@@ -4,7 +4,6 @@
 //! port-forward reaches. With a seal or a change its pod is that of a trial member, and with a
 //! change its configuration is the members' too.
 
-use std::path::Path;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -34,7 +33,7 @@ use baoctl_platform::config::seal::copy_stanzas;
 use baoctl_platform::config::trial::{TrialAccess, redirect};
 use baoctl_platform::config::{ServerConfig, quote};
 use baoctl_platform::image::{change_image, image_of_version};
-use baoctl_platform::scratch::write_scratch_store;
+use baoctl_platform::scratch::ScratchStore;
 use baoctl_platform::{
     RaftSwitch, Result, ScratchOptions, ScratchServer, StartedScratch, TriedTarget, bail,
 };
@@ -113,7 +112,7 @@ impl ScratchServer for KubernetesPlatform {
             let files = from_json(json!({"metadata": {}, "data": {"config.hcl": CONFIG}}))?;
             (scratch_pod(&release.set, &self.options.release)?, files)
         };
-        if options.snapshot.is_some() {
+        if options.store.is_some() {
             self.add_receiver(&mut pod, &data);
         }
         let all = containers_of(pod.spec.get_or_insert_default());
@@ -121,8 +120,8 @@ impl ScratchServer for KubernetesPlatform {
             same.image = Some(new_image.clone());
         }
         self.create_server(&pod, files, armed).await?;
-        let store_seconds = match options.snapshot {
-            Some(snapshot) => self.send_store(snapshot, &data, armed).await?,
+        let store_seconds = match options.store {
+            Some(store) => self.send_store(store, &data, armed).await?,
             None => 0.0,
         };
         let node = Arc::new(self.plain_node(NAME, PORT)?);
@@ -198,21 +197,21 @@ impl KubernetesPlatform {
         before.extend(receivers);
     }
 
-    /// Writes the store of a snapshot and sends it to the pod. Returns the seconds that it took.
-    async fn send_store(&self, snapshot: &Path, path: &str, armed: &Armed) -> Result<f64> {
+    /// Writes the store and sends it to the pod. Returns the seconds that it took.
+    async fn send_store(&self, store: ScratchStore<'_>, path: &str, armed: &Armed) -> Result<f64> {
         self.await_container(NAME, RECEIVER, None).await?;
         let data = DataDirectory {
             shell: Shell::new(&self.cluster, NAME, RECEIVER),
             path: path.to_owned(),
         };
-        let (began, store) = (Instant::now(), snapshot.with_added_extension("db"));
+        let (began, file) = (Instant::now(), store.snapshot.with_added_extension("db"));
         let voter = StoreVoter {
             id: VOTER.to_owned(),
             address: "127.0.0.1:8201".to_owned(),
         };
-        write_scratch_store(snapshot, voter, &store).await?;
-        let sent = upload(&data, &store, "trial", &SilentMeter, armed).await;
-        remove_file(&store)?;
+        store.write(voter, &file).await?;
+        let sent = upload(&data, &file, "trial", &SilentMeter, armed).await;
+        remove_file(&file)?;
         sent?;
         let seconds = began.elapsed().as_secs_f64();
         // The container may end before it has answered. The server's start shows the effect.

@@ -19,7 +19,7 @@ use baoctl_core::files;
 use baoctl_core::journal::Armed;
 use baoctl_core::model::SilentMeter;
 use baoctl_platform::config::change_seals;
-use baoctl_platform::scratch::write_scratch_store;
+use baoctl_platform::scratch::ScratchStore;
 use baoctl_platform::{Instance, Result, ScratchOptions, ScratchServer, Servers, StartedScratch};
 use baoctl_storage::barrier::offline::{EntryEdits, StoredCopy};
 
@@ -105,11 +105,17 @@ impl ScratchServer for LocalPlatform {
         if let Some(change) = options.change {
             seal = change_seals(&seal, &seal, change)?;
         }
-        start_own_scratch(self, options.snapshot, &seal).await
+        start_own_scratch(self, options.store, &seal).await
     }
 
     async fn scratch_log(&self, lines: usize) -> Result<Vec<String>> {
         self.log_tail(SCRATCH, lines).await
+    }
+
+    async fn wake_scratch(&self, _: &Armed) -> Result<()> {
+        self.kill_now(SCRATCH).await?;
+        let seal = self.topology().seal.clone();
+        start_own_scratch(self, None, &seal).await.map(drop)
     }
 
     async fn discard_scratch(&self, _: &Armed) -> Result<()> {
@@ -125,16 +131,16 @@ impl ScratchServer for LocalPlatform {
 /// Starts the scratch server as a process with a configuration of its own.
 pub(crate) async fn start_own_scratch(
     machine: &impl Machine,
-    snapshot: Option<&Path>,
+    store: Option<ScratchStore<'_>>,
     seal: &str,
 ) -> Result<StartedScratch> {
     let files = NodeFiles::new(machine.directory(), SCRATCH);
     let member = machine.scratch()?;
     let mut store_seconds = 0.0;
-    if let Some(snapshot) = snapshot {
+    if let Some(store) = store {
         files::create_private_directory(&files.data())?;
         let voter = RaftMember::new(&member, None).into();
-        store_seconds = write_scratch_store(snapshot, voter, &files.data().join(RAFT[0])).await?;
+        store_seconds = store.write(voter, &files.data().join(RAFT[0])).await?;
     }
     let api = HttpNode::new(SCRATCH, &member.api())?;
     let server = OwnProcess {

@@ -1,6 +1,6 @@
 use super::*;
 use crate::snapshot::{Meta, entry_length, write};
-use crate::{StoreVoter, write_store};
+use crate::{StoreVoter, write_edited_store};
 
 /// The index of a written store.
 const APPLIED: u64 = 100;
@@ -18,7 +18,7 @@ fn create_store(entries: &[(String, Vec<u8>)]) -> Store {
     })
     .unwrap();
     let (id, address) = ("a".to_owned(), "a:1".to_owned());
-    write_store(&snapshot, &StoreVoter { id, address }, &store).unwrap();
+    write_edited_store(&snapshot, &[].into(), &[StoreVoter { id, address }], &store).unwrap();
     Store::open(&store).unwrap()
 }
 

@@ -11,7 +11,7 @@ use crate::barrier::KEYRING;
 use crate::bounded::{KeySize, TruncatedList};
 use crate::data_dir::add_child_namespace;
 use crate::error::{Result, StorageError};
-use baoctl_core::model::{Meter, Unit};
+use baoctl_core::model::Meter;
 
 /// The entry with the certificates that authenticate Raft's voters to each other.
 pub const RAFT_TLS: &str = "core/raft/tls";
@@ -135,16 +135,10 @@ fn read_entries<R: Read>(
 ) -> Result<Verified> {
     let mut value_bytes = 0;
     let mut raft_tls = false;
-    while let Some((key, value)) = archive.next_entry()? {
-        let length = value.len() as u64;
-        value_bytes += length;
+    while let Some((key, value)) = archive.next_counted(meter)? {
+        value_bytes += value.len() as u64;
         raft_tls |= key == RAFT_TLS;
         each(key, value);
-        if archive.entries() == 1 {
-            meter.total(Unit::Bytes, archive.state_bytes());
-        }
-        meter.advance(Unit::Entries, 1);
-        meter.advance(Unit::Bytes, length);
     }
     Ok(Verified {
         meta: archive.verified_meta()?,

@@ -9,9 +9,10 @@ use sha2::{Digest as _, Sha256};
 
 use super::members::TarReader;
 use super::meta::Meta;
-use super::state::StateReader;
+use super::state::{StateReader, entry_length};
 use crate::error::Result;
 use baoctl_core::files::file_error;
+use baoctl_core::model::{Meter, Unit};
 
 const META: &str = "meta.json";
 const STATE: &str = "state.bin";
@@ -82,6 +83,20 @@ impl<R: Read> SnapshotReader<R> {
         }
         let entry = self.state.as_ref().map(StateReader::entry);
         Ok(entry.filter(|_| !self.finished))
+    }
+
+    /// Returns the next entry like [`next_entry`](Self::next_entry), and counts it.
+    pub fn next_counted(&mut self, meter: &dyn Meter) -> Result<Option<(&str, &[u8])>> {
+        let Some((key, value)) = self.next_entry()? else {
+            return Ok(None);
+        };
+        let length = entry_length(key.len(), value.len()) as u64;
+        if self.entries() == 1 {
+            meter.total(Unit::Bytes, self.state_bytes());
+        }
+        meter.advance(Unit::Entries, 1);
+        meter.advance(Unit::Bytes, length);
+        Ok(self.state.as_ref().map(StateReader::entry))
     }
 
     /// Calls `each` with every key and value, then returns the metadata of the verified snapshot.

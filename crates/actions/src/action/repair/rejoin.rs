@@ -1,4 +1,6 @@
-//! Lets members join the leader without their old Raft files, one at a time.
+//! Lets members join the leader without their old Raft files.
+
+use futures_util::future::join_all;
 
 use super::leader::{await_leader, connect_leader};
 use super::quorum::replace_lost_store;
@@ -6,7 +8,7 @@ use super::small_cures::open_members;
 use super::{broken_label, is_recovery, list_lost_machines};
 use crate::action::prelude::*;
 use crate::action::support::cluster::{
-    await_status, join_and_unseal, start_and_unseal, unseal_node,
+    await_status, join_and_unseal, report_to_leader, start_and_unseal, unseal_node,
 };
 use crate::action::support::peers::remove_follower;
 use crate::action::support::restart::{SECOND_UNSEAL, cure_services, restart_twice_unsealed};
@@ -50,27 +52,52 @@ async fn join(ctx: &Context, member: &str, keys: &Keys, armed: &Armed) -> Result
         let own = ClusterAddress::new(address, None);
         join_and_unseal(ctx, node, &named.unwrap_or(own), keys, armed).await?;
     }
+    report_to_leader(node).await;
     let id = read_raft_id(ctx, member).await?;
     let is_peer = is_peer(ctx, &id, keys).await?;
     ensure!(is_peer, "{member} is unsealed, and no peer of the leader");
     Ok(())
 }
 
-async fn replace_member(
+/// True if a member leads, or has joined on an empty store that it had already.
+async fn join_if_empty(
     ctx: &Context,
     member: &str,
     was_emptied: bool,
     armed: &Armed,
-) -> Result<()> {
+) -> Result<bool> {
     let (keys, label) = (&ctx.find_source_keys().await?, broken_label(ctx));
     let aside = async || ctx.platform.volume(member).await.map(|it| it.raft_aside);
     let is_empty = was_emptied || aside().await?.iter().any(|it| it.contains(&label));
     // A join that was interrupted cannot be completed, and starts again.
-    if await_leader(ctx).await?.name() == member
-        || is_empty && join(ctx, member, keys, armed).await.is_ok()
-    {
-        return Ok(());
+    Ok(await_leader(ctx).await?.name() == member
+        || is_empty && join(ctx, member, keys, armed).await.is_ok())
+}
+
+/// Lets these members join. Those that a recovery has emptied join side by side, if they can start so.
+async fn replace_members(
+    ctx: &Context,
+    members: &[&String],
+    was_emptied: bool,
+    armed: &Armed,
+) -> Result<()> {
+    let is_together = was_emptied && !ctx.platform.has_ordered_start().await?;
+    for group in members.chunks(if is_together { usize::MAX } else { 1 }) {
+        let joins = group
+            .iter()
+            .map(|it| join_if_empty(ctx, it, was_emptied, armed));
+        for (member, has_joined) in group.iter().zip(join_all(joins).await) {
+            if !has_joined? {
+                replace_member(ctx, member, armed).await?;
+            }
+        }
     }
+    Ok(())
+}
+
+/// Removes a member from the cluster, empties it, and lets it join. The others must keep a majority.
+async fn replace_member(ctx: &Context, member: &str, armed: &Armed) -> Result<()> {
+    let (keys, label) = (&ctx.find_source_keys().await?, broken_label(ctx));
     let stored = ctx
         .fact::<Diagnosis>()?
         .stored_ids
@@ -112,13 +139,16 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
     for id in &list_lost_machines(ctx, &found) {
         remove_peer(ctx, id, &keys, armed).await?;
     }
-    let (mut ids, mut joined) = (Vec::new(), 0);
+    let mut joining = Vec::new();
     for (member, name) in members.iter().zip(&found.members) {
         let is_seed = was_emptied && *member == members[0];
         if !is_seed && (!found.has_leader || found.broken.contains_key(name)) {
-            replace_member(ctx, member, was_emptied, armed).await?;
-            joined += 1;
+            joining.push(member);
         }
+    }
+    replace_members(ctx, &joining, was_emptied, armed).await?;
+    let (mut ids, joined) = (Vec::new(), joining.len());
+    for member in &members {
         ids.push(read_raft_id(ctx, member).await?);
     }
     // With several members, the comparison does this once all vote.
@@ -143,7 +173,7 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
         let holds = ids.iter().all(is_ready);
         Ok(Readiness::ready_if(holds, (leader, seen.clone()), seen))
     };
-    let (what, pause) = ("the members to vote", Duration::from_secs(1));
+    let (what, pause) = ("the members to vote", Duration::from_millis(200));
     let (leader, seen) = ctx.wait_for(what, VOTE_LIMIT, pause, observe).await?;
     let mut source: Source = ctx.fact()?;
     source.cluster_id = match leader.seal_status().await {

@@ -2,9 +2,8 @@
 
 use super::rolling::open_server;
 use super::run_files::STORE_SNAPSHOT;
-use super::trial::{
-    TrialData, await_scratch_leader, check_cluster_id, convert_copy, remove_scratch,
-};
+use super::scratch_node::await_scratch_leader;
+use super::trial::{TrialData, check_cluster_id, convert_copy, remove_scratch};
 use crate::action::prelude::*;
 use baoctl_platform::{ScratchOptions, ServerChange, StartedScratch};
 use baoctl_storage::EntryFilter;

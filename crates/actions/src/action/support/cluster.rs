@@ -16,6 +16,8 @@ const JOIN_LIMIT: Duration = Duration::from_mins(2);
 pub(super) const CLEAR_LIMIT: Duration = Duration::from_secs(90);
 /// Time after which a standby that redirects has a leader.
 pub(crate) const ELECTION_LIMIT: Duration = Duration::from_secs(15);
+/// The log line of a server with the complete snapshot. It then sleeps 5 s before it seals itself.
+pub(crate) const RESTORED_LINE: &str = "restored user snapshot";
 /// Attempts to unseal a node that answers with a server error.
 const UNSEAL_ATTEMPTS: u32 = 10;
 
@@ -180,6 +182,35 @@ pub async fn start_and_unseal(
         unseal_node(ctx, node.as_ref(), keys, armed).await?;
     }
     Ok(())
+}
+
+/// Starts and unseals the first of these members, and then the others side by side.
+///
+/// A new member takes 3 s: it answers its leader at its next `retry_join`, and looks for the data a
+/// second later. Autopilot promotes at once only in the first 10 s of a leader.
+pub async fn unseal_first_and_followers(
+    ctx: &Context,
+    members: &[String],
+    keys: &Keys,
+    armed: &Armed,
+) -> Result<()> {
+    let (first, followers) = members.split_at(members.len().min(1));
+    start_and_unseal(ctx, first, keys, armed).await?;
+    let unseal = async |follower: &String| {
+        start_and_unseal(ctx, std::slice::from_ref(follower), keys, armed).await?;
+        report_to_leader(ctx.node(follower)?.as_ref()).await;
+        Ok(())
+    };
+    // A failure cancels no other unseal: the next try could unseal that member twice.
+    let unsealed = join_all(followers.iter().map(unseal)).await;
+    unsealed.into_iter().collect()
+}
+
+/// Makes an unsealed follower report to its leader at once, and not after 2.5 s.
+///
+/// It votes only after that. Source: `periodicLeaderRefresh` of OpenBao.
+pub async fn report_to_leader(follower: &dyn Node) {
+    let _ = follower.leader().await;
 }
 
 /// Starts and unseals all members, waits until one leads, and returns it.

@@ -1,7 +1,7 @@
 //! A copy of the data directory while its server runs.
 
 use super::run_files::{convert_options, open_run_file};
-use super::source::read_manifest;
+use super::source::{count_source, read_manifest};
 use super::stopwatch::Stopwatch;
 use crate::action::prelude::*;
 use baoctl_core::files::hash_file;
@@ -13,7 +13,7 @@ use baoctl_storage::{DataSource, SourceState};
 /// the timings are those of its estimate.
 pub async fn copy_live_data(ctx: &Context, name: &str, write_values: bool) -> Result<Backup> {
     let ctx = &ctx.of_source();
-    let (platform, first, meter) = (&ctx.platform, ctx.first()?, ctx.meter.clone());
+    let (platform, first) = (&ctx.platform, ctx.first()?);
     let tar = ctx.file(&format!("{name}.tar"));
     let again = ctx.file(&format!("{name}-again.tar"));
     if ctx.has_external_storage() {
@@ -25,15 +25,18 @@ pub async fn copy_live_data(ctx: &Context, name: &str, write_values: bool) -> Re
     platform.read_entry(&first, own_lock::KEY).await?;
     timings.read_entry = watch.lap();
     // It comes first: the outage finds the files in the page cache too.
-    platform.archive_data(&first, &tar, meter.as_ref()).await?;
+    platform
+        .archive_data(&first, &tar, &*count_source(ctx))
+        .await?;
     watch.lap();
     read_manifest(ctx, SourceState::Live).await?;
     timings.manifest = watch.lap();
+    let meter = count_source(ctx);
     let copied = platform.copy_data(&first, SourceState::Live, Some(&tar), &again, &*meter);
     copied.await?;
     timings.copy = (watch.lap() - timings.manifest).max(0.0);
     let _ = std::fs::remove_file(&again);
-    let mut options = convert_options(ctx, SourceState::Live);
+    let (mut options, meter) = (convert_options(ctx, SourceState::Live), count_source(ctx));
     options.write_values = write_values;
     blocking(move || -> Result<Backup> {
         let mut watch = Stopwatch::start();

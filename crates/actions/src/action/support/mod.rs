@@ -36,6 +36,7 @@ pub(super) mod rolling;
 pub(super) mod rotation;
 pub(super) mod run_files;
 pub(super) mod scratch_keys;
+pub(super) mod scratch_node;
 pub(super) mod seal_opening;
 pub(super) mod sealed_copy;
 pub mod served_store;

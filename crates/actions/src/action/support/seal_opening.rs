@@ -5,7 +5,8 @@
 
 use super::run_files::STORE_SNAPSHOT;
 use super::scratch_keys::{find_own_root_token, make_token_by_recovery, read_data_keys};
-use super::trial::{TrialData, convert_copy, remove_scratch, start_on_store};
+use super::scratch_node::start_on_store;
+use super::trial::{TrialData, convert_copy, remove_scratch};
 use crate::action::prelude::*;
 use baoctl_checks::check::SnapshotFile;
 use baoctl_storage::EntryFilter;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::data_keys::data_key_fingerprints;
 use super::run_files::{SealedCopyFiles, convert_options, hash_run_file, open_run_file};
 use super::snapshot::prepare_snapshot;
-use super::source::read_manifest;
+use super::source::{count_source, read_manifest};
 use super::source_cluster::copy_newest_store;
 use super::trial::raft_tls_of;
 use crate::action::prelude::*;
@@ -101,7 +101,7 @@ pub async fn make_sealed_copy(
     } else if expected.is_none() {
         require_all_rows(ctx, &manifest, SourceState::Sealed).await?;
     }
-    let meter = ctx.meter.clone();
+    let meter = count_source(ctx);
 
     let filter = ctx.fact::<Source>()?.entry_filter();
     let mut options = convert_options(ctx, SourceState::Sealed);
@@ -161,7 +161,7 @@ pub async fn copy_before_seal(ctx: &Context) -> Result<()> {
 
 /// Archives the data directory from the newest archive on this machine and what changed since.
 async fn archive_again(ctx: &Context, phase: SourceState) -> Result<Arc<DigestList>> {
-    let (platform, first, meter) = (&ctx.platform, ctx.first()?, ctx.meter.as_ref());
+    let (platform, first, meter) = (&ctx.platform, ctx.first()?, count_source(ctx));
     let phase = ctx.choose_read(phase).await?;
     let to = SealedCopyFiles::of(ctx).archive;
     let backup = ctx.find::<Backup>().map(|it| it.archive);
@@ -171,7 +171,7 @@ async fn archive_again(ctx: &Context, phase: SourceState) -> Result<Arc<DigestLi
         .flatten()
         .find(|it| it.is_file());
     Ok(platform
-        .copy_data(&first, phase, base.as_deref(), &to, meter)
+        .copy_data(&first, phase, base.as_deref(), &to, &*meter)
         .await?)
 }
 

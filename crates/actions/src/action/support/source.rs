@@ -3,6 +3,7 @@
 use super::cluster::clear_raft_files;
 use super::source_cluster::{check_source_is_stopped, list_source_entries};
 use crate::action::prelude::*;
+use baoctl_core::model::{SharedMeter, Unit};
 use baoctl_storage::{DigestList, SourceState};
 
 /// Returns why the source is not in the state that the preflight checks found.
@@ -68,8 +69,16 @@ pub async fn read_manifest(ctx: &Context, state: SourceState) -> Result<DigestLi
         return list_source_entries(ctx).await;
     }
     let state = ctx.choose_read(state).await?;
-    let (first, meter) = (ctx.first()?, ctx.meter.as_ref());
-    Ok(ctx.platform.data_manifest(&first, state, meter).await?)
+    let (first, meter) = (ctx.first()?, count_source(ctx));
+    Ok(ctx.platform.data_manifest(&first, state, &*meter).await?)
+}
+
+/// Returns the meter for a pass over the source's files, with their number as its total.
+pub fn count_source(ctx: &Context) -> SharedMeter {
+    if let Some(source) = ctx.find::<Source>() {
+        ctx.meter.total(Unit::Entries, source.entries);
+    }
+    ctx.meter.clone()
 }
 
 /// Returns true if the data directory is unchanged since the sealed copy was made.

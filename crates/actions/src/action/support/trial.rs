@@ -7,25 +7,30 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::cluster::{await_status, unseal_node};
-use super::data_keys::data_key_fingerprints;
-use super::lead_failure::{LOG_LINES, LeadWatch, find_failure_to_lead};
+use super::data_keys::{data_key_fingerprints, split_mount_tables};
 use super::made_token::keep_made_token;
 use super::opening::{has_retired_key, read_file};
 use super::run_files::{STORE_SNAPSHOT, convert_options, open_run_file};
 use super::scratch_keys::{
     find_own_root_token, make_root_token, make_token_by_recovery, read_data_keys,
 };
-use super::stopwatch::Stopwatch;
+use super::scratch_node::{
+    lead_on_store, read_failure_to_lead, restore_with_shares, start_on_store,
+};
+use super::source::count_source;
 use crate::action::prelude::*;
-use baoctl_bao::{Health, Node};
+use baoctl_bao::Node;
+use baoctl_checks::check::open_keyring_of;
 use baoctl_core::files::remove_file;
-use baoctl_platform::ScratchOptions;
+use baoctl_platform::scratch::ScratchStore;
 use baoctl_storage::barrier::contents::SnapshotContents;
+use baoctl_storage::barrier::offline::StoredCopy;
 use baoctl_storage::{DataSource, EntryFilter, SnapshotReader, SourceState};
 
 /// Pods that end during an outage without a token: the source, and the helper beside its volume.
 const STOPS_WITHOUT_TOKEN: f64 = 2.0;
+/// Mean seconds for which a single voter without a Raft TLS keyring waits before it leads.
+const ELECTION_TIMEOUT: f64 = 1.5;
 /// Age up to which a trial is valid.
 ///
 /// The server replaces a Raft TLS keyring after 24 hours.
@@ -126,11 +131,6 @@ async fn explain_failure(ctx: &Context, error: Error) -> Error {
     Error::with_remedy(Remedy::RollBack, why)
 }
 
-async fn read_failure_to_lead(ctx: &Context) -> Option<String> {
-    let log = ctx.platform.scratch_log(LOG_LINES).await.ok()?;
-    find_failure_to_lead(&log).map(str::to_owned)
-}
-
 /// Undoes a trial that was interrupted.
 pub async fn undo_trial(ctx: &Context, armed: &Armed) -> Result<Remark> {
     ctx.platform.discard_scratch(armed).await?;
@@ -159,7 +159,7 @@ async fn open_on_scratch_node(
     let filter = unchecked
         .as_ref()
         .map_or(EntryFilter::Inert, |_| EntryFilter::for_tokens());
-    let seal_material = convert_copy(ctx, data, raft_tls, filter, &inert).await?;
+    let seal_material = convert_copy(ctx, data, raft_tls.clone(), filter, &inert).await?;
     // A restore leaves the entry out. A server that is down cannot rotate: the end of the run names the cure.
     if ctx.origin().is_served() && !ctx.has_action(STORE_KEYS) {
         ensure!(
@@ -169,12 +169,12 @@ async fn open_on_scratch_node(
             baoctl_checks::check::RETIRED_KEY[0]
         );
     }
-    let node = if has_shares {
-        restore_with_shares(ctx, &inert, &old, &mut timings, armed).await?
+    let (node, store_tls) = if has_shares {
+        open_with_shares(ctx, &inert, raft_tls, &mut timings, armed).await?
     } else {
         let node = start_on_store(ctx, &inert, &mut timings, armed).await?;
         timings.reopen = timings.lead;
-        node
+        (node, None)
     };
     let node = node.as_ref();
     (timings.end, timings.migrator) = ctx.platform.estimate_overhead(timings.start);
@@ -221,14 +221,22 @@ async fn open_on_scratch_node(
             None => decrypt_entries(ctx, node, &token, inert.clone()).await?,
         };
         let saved = ctx.file("trial.snap");
-        node.save_snapshot(&token, &saved, ctx.meter.as_ref())
-            .await?;
-        if contents.as_ref().is_some_and(|it| it.needs_token) {
+        let needs_token = contents.as_ref().is_some_and(|it| it.needs_token);
+        if needs_token || store_tls.is_none() {
+            node.save_snapshot(&token, &saved, ctx.meter.as_ref())
+                .await?;
+        }
+        if needs_token {
             made_token = keep_made_token(ctx, &token, [inert, saved.clone()]).await?;
         }
-        result.raft_tls = hex::encode(read_raft_tls(saved).await?);
-        // `trial-store` measures a store that has this keyring.
-        timings.store = None;
+        result.raft_tls = hex::encode(if let Some(tried) = store_tls {
+            tried
+        } else {
+            // `trial-store` measures a store that has this keyring.
+            timings.store = None;
+            read_raft_tls(saved.clone()).await?
+        });
+        remove_file(&saved)?;
     }
     Ok(FinishedTrial {
         result,
@@ -237,6 +245,65 @@ async fn open_on_scratch_node(
         contents,
         made_token,
     })
+}
+
+/// True if the run writes the Raft store itself, and so needs no trial of the server's restore.
+pub fn writes_store(ctx: &Context) -> bool {
+    ctx.has_action("write-store")
+}
+
+/// Lets a scratch node lead on the copy as the run will give it to a member.
+///
+/// On a written store it also returns the Raft TLS keyring of that. If the store fails, the server
+/// restores the copy: that shows whether the fault is in the data or the set-up, or else leaves it
+/// to `trial-store`.
+async fn open_with_shares(
+    ctx: &Context,
+    copy: &Path,
+    raft_tls: RaftTls,
+    timings: &mut Timings,
+    armed: &Armed,
+) -> Result<(Arc<dyn Node>, RaftTls)> {
+    let raft_tls = match raft_tls {
+        _ if !writes_store(ctx) => None,
+        None => make_raft_tls(ctx, copy).await?,
+        given => given,
+    };
+    if let Some(raft_tls) = raft_tls {
+        let store = ScratchStore {
+            snapshot: copy,
+            raft_tls: Some(&raft_tls),
+        };
+        let mut measured = *timings;
+        match lead_on_store(ctx, store, false, &mut measured, armed).await {
+            Ok(node) => {
+                *timings = measured;
+                timings.reopen = measured.lead + ELECTION_TIMEOUT;
+                return Ok((node, Some(raft_tls)));
+            }
+            Err(error) if error.is_transient() => return Err(error),
+            Err(error) => ctx.note(Level::Detail, format!("on a written store: {error}")),
+        }
+    }
+    Ok((restore_with_shares(ctx, copy, timings, armed).await?, None))
+}
+
+/// Makes a Raft TLS keyring for a copy; `None` if baoctl does not open that with the shares.
+async fn make_raft_tls(ctx: &Context, copy: &Path) -> Result<RaftTls> {
+    let (copy, keys) = (copy.to_owned(), ctx.find_source_keys().await?);
+    let barrier = blocking(move || open_keyring_of(&copy, &keys)).await?;
+    Ok(barrier
+        .ok()
+        .as_ref()
+        .and_then(baoctl_storage::make_raft_tls))
+}
+
+/// Refuses a backup with a mount table that cannot be split, which must not show up in the outage.
+pub async fn check_tables_split(ctx: &Context) -> Result<()> {
+    if let Some(backup) = ctx.find::<Backup>() {
+        split_mount_tables(ctx, StoredCopy::Archive(backup.archive)).await?;
+    }
+    Ok(())
 }
 
 /// Checks the entries of a snapshot with the data keys of the scratch node.
@@ -259,97 +326,6 @@ async fn check_through_node(
     Ok(file.require_contents(ctx, &barrier, &version).await?.0)
 }
 
-/// Restores a snapshot on a new scratch node, and unseals it with the old shares.
-async fn restore_with_shares(
-    ctx: &Context,
-    snapshot: &Path,
-    old: &Keys,
-    timings: &mut Timings,
-    armed: &Armed,
-) -> Result<Arc<dyn Node>> {
-    let (version, mut watch) = (ctx.fact::<Source>()?.downgrade, Stopwatch::start());
-    let options = ScratchOptions::new(None, version.as_deref());
-    let started = ctx.platform.start_scratch(options, armed);
-    let started = started.await?.node;
-    let node = started.as_ref();
-    timings.start = watch.lap();
-    ctx.meter.waiting("the scratch node to initialise");
-    let temporary = node.init(1, 1, armed).await?;
-    timings.init = watch.lap();
-    unseal_node(ctx, node, &temporary, armed).await?;
-    await_scratch_leader(ctx, node).await?;
-    timings.lead = watch.lap();
-    let meter = ctx.meter.as_ref();
-    node.restore_snapshot(&temporary.token, snapshot, meter, armed)
-        .await?;
-    let what = "the scratch node to seal itself after the restore";
-    await_status(ctx, node, what, Duration::from_mins(2), |it| it.sealed).await?;
-    timings.restore = watch.lap();
-    let unsealed = unseal_node(ctx, node, old, armed).await;
-    unsealed.map_err(|it| explain_wrong_key(ctx, it))?;
-    await_scratch_leader(ctx, node).await?;
-    timings.reopen = watch.lap();
-    Ok(started)
-}
-
-/// Replaces the server's words on its cipher by what they mean for the operator.
-fn explain_wrong_key(ctx: &Context, error: Error) -> Error {
-    let Error::WrongKey { member, why } = error else {
-        return error;
-    };
-    ctx.note(Level::Detail, why);
-    let why = "these shares do not open a copy of your data. One is mistyped, of another server, or from before a rotation";
-    Error::WrongKey {
-        member,
-        why: why.to_owned(),
-    }
-}
-
-/// Starts a scratch node on the store of a snapshot, and waits until it leads.
-pub async fn start_on_store(
-    ctx: &Context,
-    snapshot: &Path,
-    timings: &mut Timings,
-    armed: &Armed,
-) -> Result<Arc<dyn Node>> {
-    let (version, seal) = (
-        ctx.find::<Source>().and_then(|it| it.downgrade),
-        ctx.auto_seal(),
-    );
-    let options = ScratchOptions {
-        snapshot: Some(snapshot),
-        version: version.as_deref(),
-        change: None,
-        needs_seal: seal.is_some(),
-        is_remote: seal.as_ref().is_some_and(AutoSeal::is_remote),
-    };
-    let mut watch = Stopwatch::start();
-    let start = async {
-        let started = ctx.platform.start_scratch(options, armed).await?;
-        let (node, writing) = (started.node, started.store_seconds);
-        timings.store = Some(writing);
-        let start = (watch.lap() - writing).max(0.0);
-        if timings.start == 0.0 {
-            timings.start = start;
-        }
-        let status = node.seal_status().await?;
-        ensure!(status.initialized, "the server finds no data in it");
-        unseal_node(ctx, node.as_ref(), &ctx.find_source_keys().await?, armed).await?;
-        await_scratch_leader(ctx, node.as_ref()).await?;
-        timings.lead = watch.lap();
-        Ok::<_, Error>(node)
-    };
-    start.await.map_err(|error| match &seal {
-        // A cluster that refuses the pod says nothing of the seal.
-        _ if matches!(error, Error::Platform(baoctl_platform::Error::Cluster { .. })) => error,
-        Some(AutoSeal { kind, .. }) if !error.is_transient() => Error::refused(format!(
-            "a server with the `{kind}` seal does not open a copy of the data, so no server would start. Do not \
-             restart one that runs: repair the seal, then try again. Cause: {error}"
-        )),
-        _ => error,
-    })
-}
-
 /// Lets a scratch node open the keyring of this data with the seal, and removes the node.
 pub async fn test_seal(
     ctx: &Context,
@@ -364,13 +340,9 @@ pub async fn test_seal(
     opened.map(drop)
 }
 
-/// Returns the Raft TLS keyring in a snapshot of the scratch node, and removes the file.
+/// Returns the Raft TLS keyring in a snapshot of the scratch node.
 async fn read_raft_tls(snapshot: PathBuf) -> Result<Vec<u8>> {
-    let found = blocking(move || -> Result<_> {
-        let found = baoctl_storage::read_raft_tls(SnapshotReader::open(&snapshot)?)?;
-        let _ = std::fs::remove_file(&snapshot);
-        Ok(found)
-    });
+    let found = blocking(move || baoctl_storage::read_raft_tls(SnapshotReader::open(&snapshot)?));
     let why = "the scratch node has no Raft TLS keyring (core/raft/tls), which a restore into three voters needs";
     found.await?.ok_or_else(|| Error::refused(why))
 }
@@ -398,7 +370,11 @@ pub async fn convert_copy(
     out: &Path,
 ) -> Result<BTreeMap<String, String>> {
     let (out, edits) = (out.to_owned(), ctx.leave_out_damage());
-    let (mut options, meter) = (convert_options(ctx, SourceState::Sealed), ctx.meter.clone());
+    let mut options = convert_options(ctx, SourceState::Sealed);
+    let meter = match data {
+        TrialData::Snapshot(_) => ctx.meter.clone(),
+        _ => count_source(ctx),
+    };
     (options.filter, options.raft_tls) = (filter, raft_tls);
     blocking(move || -> Result<_> {
         let converted = match data {
@@ -423,22 +399,6 @@ pub async fn convert_copy(
         Ok(converted.seal_material)
     })
     .await
-}
-
-/// Waits until the scratch node is active.
-pub async fn await_scratch_leader(ctx: &Context, node: &dyn Node) -> Result<()> {
-    let (what, watch) = ("the scratch node to lead", LeadWatch::start());
-    let observe = async || {
-        let seen = match node.health().await {
-            Ok(Health::Active) => return Ok(Readiness::Ready(())),
-            // A node with a new seal answers so until it leads and has migrated the data.
-            Err(error) if error.status() == Some(500) => error.to_string(),
-            other => format!("{:?}", other?).to_lowercase(),
-        };
-        watch.judge(what, seen, read_failure_to_lead(ctx)).await
-    };
-    let (limit, pause) = (Duration::from_mins(1), Duration::from_millis(25));
-    ctx.wait_for(what, limit, pause, observe).await
 }
 
 /// Decrypts every entry of the copy with the data keys of the scratch node, and returns their number.

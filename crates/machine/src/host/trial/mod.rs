@@ -29,7 +29,7 @@ use baoctl_core::journal::Armed;
 use baoctl_core::model::Meter;
 use baoctl_platform::config::trial::{TrialAccess, redirect};
 use baoctl_platform::config::{change_seals, list_seals};
-use baoctl_platform::scratch::write_scratch_store;
+use baoctl_platform::scratch::ScratchStore;
 use baoctl_platform::settings::name_of;
 use baoctl_platform::{
     Error, RaftSwitch, Result, ScratchOptions, ScratchServer, StartedScratch, TriedTarget, Volumes,
@@ -81,12 +81,10 @@ impl ScratchServer for HostPlatform {
     ) -> Result<StartedScratch> {
         self.discard_scratch(armed).await?;
         self.version().await?;
-        // A written store needs only the program: the empty server has tried the set-up.
-        let tries_store = options.snapshot.is_some() && options.change.is_none();
         let change = options.change.cloned().unwrap_or_default();
         let image = self.plan_image(&change).await?.map(|it| it.image);
-        if !options.needs_seal && image.is_none() && (tries_store || is_plain_trial()) {
-            let mut started = start_own_scratch(self, options.snapshot, "").await?;
+        if !options.needs_seal && image.is_none() && (options.is_plain || is_plain_trial()) {
+            let mut started = start_own_scratch(self, options.store, "").await?;
             started.warnings.extend(self.describe_plain_trial());
             return Ok(started);
         }
@@ -103,8 +101,8 @@ impl ScratchServer for HostPlatform {
                 self.create_container(real, &config, &directory, has_network, image.as_deref())?
             }
         };
-        let store_seconds = match options.snapshot {
-            Some(snapshot) => self.fill_trial(&trial.data, &config, snapshot).await?,
+        let store_seconds = match options.store {
+            Some(store) => self.fill_trial(&trial.data, &config, store).await?,
             None => 0.0,
         };
         let link = self.socket_link();
@@ -215,7 +213,7 @@ impl HostPlatform {
         &self,
         data: &Path,
         config: &Configuration,
-        snapshot: &Path,
+        store: ScratchStore<'_>,
     ) -> Result<f64> {
         if !data.is_dir() {
             bail!("the trial has no data directory of its own for a store");
@@ -224,15 +222,15 @@ impl HostPlatform {
         let Some(id) = config.parsed.node_id.clone() else {
             bail!("{name} names no `node_id`, which the trial needs");
         };
-        let (id_file, store) = (data.join(NODE_ID), data.join("vault.db"));
+        let (id_file, store_file) = (data.join(NODE_ID), data.join("vault.db"));
         // A server reads it if its configuration names no id.
         files::write_private(&id_file, id.as_bytes())?;
         // The trial calls no address, so that may be any.
         let address = "127.0.0.1:1".to_owned();
-        let seconds = write_scratch_store(snapshot, StoreVoter { id, address }, &store).await?;
+        let seconds = store.write(StoreVoter { id, address }, &store_file).await?;
         let owner = self.owner_model(name)?;
         files::copy_owner(&owner, &id_file)?;
-        files::copy_owner(&owner, &store)?;
+        files::copy_owner(&owner, &store_file)?;
         Ok(seconds)
     }
 
