@@ -98,6 +98,7 @@ pub fn full_defaults_of_chart_0_30_start_empty_and_the_secrets_come_back() -> Fi
         "_*",
     ]);
     assert_eq!(entries.trim(), "/openbao/data/core/_migration");
+    crate::guard::lift(&release);
     // The old chart names another directory than Raft has.
     apply(&release, &cluster().chart);
     release.kubectl(&["delete", "pod", "openbao-0"]);
