@@ -19,12 +19,23 @@ fn prepare_chart(
     set: &str,
     config: &str,
 ) -> std::result::Result<Change, String> {
-    let directory = tempfile::tempdir().unwrap();
-    let root = directory.path();
     let helmfile =
         format!("releases: [{{name: openbao, chart: {chart}, values: [v.yaml.gotmpl]}}]\n");
-    std::fs::write(root.join("helmfile.yaml"), helmfile).unwrap();
-    std::fs::write(root.join("v.yaml.gotmpl"), values).unwrap();
+    let files = [("helmfile.yaml", &*helmfile), ("v.yaml.gotmpl", values)];
+    prepare_files(files, image, set, config)
+}
+
+fn prepare_files(
+    files: [(&str, &str); 2],
+    image: &str,
+    set: &str,
+    config: &str,
+) -> std::result::Result<Change, String> {
+    let directory = tempfile::tempdir().unwrap();
+    let root = directory.path();
+    for (name, text) in files {
+        std::fs::write(root.join(name), text).unwrap();
+    }
     program::run("sh", root, &["-ec", "git init -q; git add ."], &[]).unwrap();
     let release = Release {
         name: "openbao".to_owned(),
@@ -92,6 +103,28 @@ fn values_that_do_not_give_the_running_release_are_refused() {
     assert!(more.unwrap().hazards[0].contains("lose them: max_lease_ttl"));
     // A variable may have any value.
     prepare_beside(&values.replace("\"one", "\"${key}"), "openbao", &own).unwrap();
+}
+
+#[test]
+fn script_that_passes_its_arguments_on_gets_its_file_edited_if_that_gives_the_running_release() {
+    let sealed = format!("{CHART_CONFIG}{SEAL}");
+    for (arguments, values, set, config, is_edited) in [
+        ("\"$@\"", "ui: {}\n", "openbao", CHART_CONFIG, true),
+        ("$*", &write_values(&sealed), "openbao", &sealed, true),
+        ("\"$@\"", "ui: {}\n", "openbao", &sealed, false),
+        ("\"$@\"", "ui: {}\n", "keys", CHART_CONFIG, false),
+        ("\"$@\" $MORE", "ui: {}\n", "openbao", CHART_CONFIG, false),
+    ] {
+        let script = format!("helm upgrade --install openbao bao/openbao -f v.yaml {arguments}\n");
+        let files = [("deploy.sh", &*script), ("v.yaml", values)];
+        let change = prepare_files(files, "openbao:2.6.2", set, config).unwrap();
+        let found = [
+            change.diff.contains("+++ b/v.yaml"),
+            !change.diff.contains("openbao-raft.values.yaml"),
+            change.hazards.is_empty(),
+        ];
+        assert_eq!(found, [is_edited; 3], "{arguments} {set}: {}", change.diff);
+    }
 }
 
 #[test]

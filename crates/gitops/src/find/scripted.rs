@@ -2,13 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
-use super::chart::Chart;
+use super::chart::{CHART_CONFIG, Chart};
 use super::checkout::Checkout;
 use super::installer::{Installer, Rank};
 use super::tool::Tool;
 use crate::text::dollar;
 use crate::text::shell::{compile, matches, replace_matches};
 use crate::text::template::COMPUTED;
+use baoctl_platform::chart::change::find_config;
 
 /// Flags of `helm` with a value that says nothing about the release.
 const OTHER_FLAGS: [&str; 11] = [
@@ -190,13 +191,29 @@ fn read_call<'a>(
             found.add_embedded(checkout, &checkout.read(file)?);
         }
     }
-    if more.iter().any(|it| it.starts_with('$')) {
+    for (text, is_file) in set {
+        found.set_all(checkout, &text, is_file.then_some(&directory), &place);
+    }
+    let is_unknown = |word: &String| match word.as_str() {
+        // What the operator types is in no file. The running release shows whether it matters.
+        "$@" | "$*" | "${@}" | "${*}" => !gives_live_release(checkout, &found),
+        word => word.starts_with('$'),
+    };
+    if more.iter().any(is_unknown) {
         found
             .unread
             .push(format!("the arguments in a variable at {place}"));
     }
-    for (text, is_file) in set {
-        found.set_all(checkout, &text, is_file.then_some(&directory), &place);
-    }
     Some(found)
+}
+
+/// True if the values that the repository shows give the name and the configuration that run.
+fn gives_live_release(checkout: &Checkout, installer: &Installer<'_>) -> bool {
+    let (Some(live), Some(name)) = (&checkout.live, &installer.name) else {
+        return false;
+    };
+    let values = installer.merge(std::iter::empty());
+    let config = find_config(&values["server"]);
+    let differences = live.list_differences(config.as_deref().unwrap_or(CHART_CONFIG));
+    differences.is_empty() && installer.chart.name_objects(name, &values) == live.set
 }
