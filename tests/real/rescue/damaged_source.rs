@@ -53,6 +53,10 @@ fn serving_source_is_not_sealed_until_it_has_written_its_table_again() {
     send(&target, "PUT", "sys/mounts/rewrite", &json!({"type": "kv"}));
     send(&target, "DELETE", "sys/mounts/rewrite", &json!({}));
 
+    fs::remove_file(data(&target).join("core/_keyring")).unwrap();
+    checks(&["do not restart", "`bao operator rotate` writes the keyring"]);
+    send(&target, "PUT", "sys/rotate", &json!({}));
+
     fs::write(data(&target).join(&secret), "").unwrap();
     target
         .run(&migrate)
