@@ -18,6 +18,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use common::source::{CONSENT, Source, put};
+use common::usage::read_peak;
 use common::{Table, Target, median};
 use serde_json::Value;
 
@@ -155,22 +156,16 @@ impl Source {
     fn measure_peak(&self, has_ended: &AtomicBool) -> f64 {
         let (directory, mut peak) = (self.directory.path().to_string_lossy(), 0.0_f64);
         let read = |process: std::fs::DirEntry| {
-            let read = |name: &str| std::fs::read_to_string(process.path().join(name)).ok();
-            read("cmdline").filter(|it| it.contains("migrate-raft") && it.contains(&*directory))?;
-            read("status")?
-                .split_once("VmHWM:")?
-                .1
-                .split_whitespace()
-                .next()?
-                .parse::<f64>()
-                .ok()
+            let words = std::fs::read_to_string(process.path().join("cmdline")).ok();
+            words.filter(|it| it.contains("migrate-raft") && it.contains(&*directory))?;
+            read_peak(process.file_name().to_str()?.parse().ok()?)
         };
         while !has_ended.load(Ordering::Relaxed) {
             let processes = std::fs::read_dir("/proc").into_iter().flatten().flatten();
             peak = processes.filter_map(read).fold(peak, f64::max);
             sleep(Duration::from_millis(250));
         }
-        peak / 1024.0
+        peak
     }
 
     /// Migrates, and returns the longest gap of the rollback with this flag.

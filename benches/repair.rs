@@ -6,12 +6,13 @@
 mod common;
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use common::source::{CONSENT, Source, put, send};
+use common::usage::read_peak;
 use common::{Table, Target, median};
 use serde_json::json;
 
@@ -42,13 +43,6 @@ fn main() {
     println!("  peak memory of baoctl, target < 100 MiB: {peaks:.0?}");
 }
 
-fn node(source: &Source, member: usize) -> PathBuf {
-    source
-        .directory
-        .path()
-        .join(format!("work/nodes/openbao-{member}"))
-}
-
 fn copy(from: &Path, to: &Path) {
     let _ = fs::remove_dir_all(to);
     let copied = Command::new("cp").arg("-a").args([from, to]).status();
@@ -58,15 +52,9 @@ fn copy(from: &Path, to: &Path) {
 /// Returns the seconds of `repair`, those of `peers.json` on the same files, and the MiB of `repair`.
 fn measure_both(source: &Source) -> [f64; 3] {
     source.run(&[&["cleanup", "--all", "--grace=0s"][..], &CONSENT].concat());
-    source.signal_members("-KILL");
-    sleep(Duration::from_secs(1));
-    for data in [1, 2].map(|it| node(source, it).join("data")) {
-        fs::remove_dir_all(&data)
-            .and_then(|()| fs::create_dir(&data))
-            .expect("an empty disk");
-    }
+    source.lose_disks(&[1, 2]);
     let (data, kept) = (
-        node(source, 0).join("data"),
+        source.node(0).join("data"),
         source.directory.path().join("kept"),
     );
     copy(&data, &kept);
@@ -82,7 +70,7 @@ fn is_served(source: &Source) -> bool {
 
 /// Does what the documentation of OpenBao says, without a pause.
 fn recover_by_hand(source: &Source) -> f64 {
-    let (node, began) = (node(source, 0), Instant::now());
+    let (node, began) = (source.node(0), Instant::now());
     let port = &source.read("local.json").expect("the servers")["members"][0]["cluster_port"];
     let peers = json!([{"id": "openbao-0", "address": format!("127.0.0.1:{port}")}]);
     fs::write(node.join("data/raft/peers.json"), peers.to_string()).expect("the peers");
@@ -120,14 +108,7 @@ fn repair(source: &Source) -> (f64, f64) {
     let mut process = command.stdout(Stdio::null()).spawn().expect("baoctl runs");
     while process.try_wait().expect("its state").is_none() {
         seconds = seconds.or_else(|| is_served(source).then(|| began.elapsed().as_secs_f64()));
-        let status =
-            fs::read_to_string(format!("/proc/{}/status", process.id())).unwrap_or_default();
-        let line = status
-            .lines()
-            .find_map(|it| it.strip_prefix("VmHWM:")?.strip_suffix("kB"));
-        peak = line
-            .and_then(|it| it.trim().parse::<f64>().ok())
-            .map_or(peak, |it| it / 1024.0);
+        peak = read_peak(process.id()).unwrap_or(peak);
         sleep(PAUSE);
     }
     assert!(process.wait().expect("its exit code").success());

@@ -5,17 +5,14 @@
 
 mod common;
 
-use std::fs;
-use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use common::source::{CONSENT, Source, put};
-use common::{Table, Target, median};
+use common::{NEWER_BAO, Table, Target, install, median};
 
-const NEWER_BAO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/.cache/bao/2.7.2/bao");
 const COMMANDS: [&str; 5] = [
     "step-down",
     "restart",
@@ -41,21 +38,11 @@ fn main() {
     }
 }
 
-/// Replaces a program as a package does: running servers keep theirs.
-fn install(program: &Path, bao: &Path) {
-    let script = format!("#!/bin/sh\nexec '{}' \"$@\"\n", bao.display());
-    fs::write(program, script).expect("a script");
-    fs::set_permissions(program, fs::Permissions::from_mode(0o755)).expect("a program");
-}
-
 /// Returns the gap of each of `COMMANDS` on a new cluster.
 fn measure_each() -> [f64; 5] {
     let own = common::directory();
     let path = |name: &str| own.path().join(name).display().to_string();
-    let (program, key, seal) = (own.path().join("bao"), path("key"), path("seal.hcl"));
-    let options = format!("current_key_id = \"one\"\ncurrent_key = \"file://{key}\"");
-    fs::write(&seal, format!("seal \"static\" {{\n{options}\n}}\n")).expect("a stanza");
-    fs::write(&key, [7; 32]).expect("a key");
+    let (program, seal) = (own.path().join("bao"), common::write_seal(own.path()));
     install(&program, &common::bao());
     let source = Source::start(&program, &["--entries=5000"]);
     let run = |words: &[&str]| drop(source.run(&[words, &CONSENT].concat()));

@@ -6,12 +6,17 @@
     clippy::expect_used
 )]
 
+pub mod by_hand;
 pub mod source;
 pub mod usage;
 
-use std::path::PathBuf;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
+
+/// The version that `upgrade` goes to.
+pub const NEWER_BAO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/.cache/bao/2.7.2/bao");
 
 /// Returns the program that is measured: the one of this build, unless `BAOCTL_BINARY` names another.
 pub fn baoctl() -> PathBuf {
@@ -27,6 +32,22 @@ pub fn bao() -> PathBuf {
             std::process::exit(2)
         },
     )
+}
+
+/// Replaces a program as a package does: running servers keep theirs.
+pub fn install(program: &Path, bao: &Path) {
+    let script = format!("#!/bin/sh\nexec '{}' \"$@\"\n", bao.display());
+    std::fs::write(program, script).expect("a script");
+    std::fs::set_permissions(program, PermissionsExt::from_mode(0o755)).expect("a program");
+}
+
+/// Writes a `static` seal and its key into a directory, and returns the file with the stanza.
+pub fn write_seal(directory: &Path) -> String {
+    let [key, seal] = ["key", "seal.hcl"].map(|it| directory.join(it).display().to_string());
+    let options = format!("current_key_id = \"one\"\ncurrent_key = \"file://{key}\"");
+    std::fs::write(&seal, format!("seal \"static\" {{\n{options}\n}}\n")).expect("a stanza");
+    std::fs::write(&key, [7; 32]).expect("a key");
+    seal
 }
 
 /// Creates a temporary directory, in `BENCH_DIR` if that is set.

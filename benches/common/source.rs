@@ -56,7 +56,24 @@ impl Source {
         keys["root-token"].as_str().expect("a token").to_owned()
     }
 
-    pub fn signal_members(&self, signal: &str) {
+    /// Returns the directory of a member.
+    pub fn node(&self, member: usize) -> PathBuf {
+        let nodes = self.directory.path().join("work/nodes");
+        nodes.join(format!("openbao-{member}"))
+    }
+
+    /// Kills all members, and empties the disks of these.
+    pub fn lose_disks(&self, members: &[usize]) {
+        self.signal_members("-KILL");
+        std::thread::sleep(std::time::Duration::from_secs(1));
+        for data in members.iter().map(|it| self.node(*it).join("data")) {
+            std::fs::remove_dir_all(&data)
+                .and_then(|()| std::fs::create_dir(&data))
+                .expect("an empty disk");
+        }
+    }
+
+    fn signal_members(&self, signal: &str) {
         for member in 0..3 {
             let process = self.read(&format!("nodes/openbao-{member}/process.json"));
             if let Some(id) = process.and_then(|it| it["pid"].as_u64()) {

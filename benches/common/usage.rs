@@ -27,6 +27,13 @@ pub fn measure_if_asked() {
     }
 }
 
+/// Returns the peak memory of a running process in MiB, without that of its children. It needs Linux.
+pub fn read_peak(process: u32) -> Option<f64> {
+    let status = fs::read_to_string(format!("/proc/{process}/status")).ok()?;
+    let kib = status.split_once("VmHWM:")?.1.split_whitespace().next()?;
+    Some(kib.parse::<f64>().ok()? / 1024.0)
+}
+
 /// Returns the fastest run.
 pub fn best(runs: impl Iterator<Item = Used>) -> Used {
     runs.min_by(|a, b| a.seconds.total_cmp(&b.seconds))

@@ -1,0 +1,238 @@
+//! Times each command from its start to its exit, beside a script of what a user would type instead.
+//!
+//! `ENTRIES=500,5000` names the sizes. Half of the entries are leases, deep paths and large values,
+//! which the samples of `rehearse` lack. It needs Linux and `curl`.
+#![allow(missing_docs, clippy::expect_used, clippy::print_stdout)]
+
+mod common;
+
+use std::fs::{self, File};
+use std::path::Path;
+use std::thread::{scope, sleep};
+use std::time::{Duration, Instant};
+
+use common::by_hand::ByHand;
+use common::source::{CONSENT, Source, send};
+use common::usage::read_peak;
+use common::{NEWER_BAO, Table, Target, install};
+use itertools::Itertools;
+use serde_json::{Value, json};
+
+const DIRECT: [&str; 2] = ["migrate-raft", "--runbook=migrate-raft-direct"];
+const LOSE_WRITES: [&str; 2] = ["rollback", "--lose-writes"];
+/// What `baoctl` adds to the stanza, so that new members vote sooner.
+const INTERVAL: &str = "autopilot_reconcile_interval = \"3s\"";
+/// The least size for which a command is to take half the time of the script.
+const LARGE: usize = 5000;
+const WRITERS: usize = 8;
+
+fn main() {
+    let sizes = std::env::var("ENTRIES").unwrap_or("500,5000,100000".to_owned());
+    for entries in sizes.split(',') {
+        let entries = entries.parse().expect("ENTRIES are numbers");
+        let mut figures = Figures::new(entries);
+        measure_commands(&mut figures);
+        figures.print();
+    }
+    let mut figures = Figures::new(LARGE);
+    let source = start_source(&common::bao(), LARGE, &["--namespaces"]);
+    let theirs = ByHand::start(&source, &common::bao(), "").run(&["migrate-raft"]);
+    let ours = time(&source, &DIRECT);
+    figures.add_goal("direct route, child namespaces", &ours, theirs);
+    figures.print();
+}
+
+/// Starts a source with about this many entries.
+fn start_source(bao: &Path, entries: usize, flags: &[&str]) -> Source {
+    let samples = format!("--entries={}", entries / 2);
+    let source = Source::start(bao, &[&[samples.as_str()], flags].concat());
+    let (address, token) = (source.address(0), source.token());
+    // A token with its lease has four entries, so each kind makes up a quarter.
+    let request = |number: usize| match number {
+        _ if number.is_multiple_of(5) => ("auth/token/create".to_owned(), json!({"ttl": "500h"})),
+        _ => {
+            let path = (0..2 + number % 11).map(|it| format!("level-{}", (number >> it) % 3));
+            let bytes = if number % 499 == 1 { 300_000 } else { 100 };
+            let path = format!("legacy/{}/{number}", path.format("/"));
+            (path, json!({"value": "x".repeat(bytes)}))
+        }
+    };
+    let write = |first: usize| {
+        for (path, body) in (first..entries * 5 / 16).step_by(WRITERS).map(request) {
+            let answer = send(&address, &token, &path, &body.to_string());
+            assert!(answer.starts_with("HTTP/1.0 20"), "{path}: {answer}");
+        }
+    };
+    scope(|threads| (0..WRITERS).for_each(|first| drop(threads.spawn(move || write(first)))));
+    source
+}
+
+fn measure_commands(figures: &mut Figures) {
+    let own = common::directory();
+    let path = |name: &str| own.path().join(name).display().to_string();
+    let (bao, seal) = (own.path().join("bao"), common::write_seal(own.path()));
+    install(&bao, &common::bao());
+    let source = start_source(&bao, figures.entries, &[]);
+    let tuned = {
+        let hand = ByHand::start(&source, &bao, INTERVAL);
+        let moved = hand.run(&["migrate-raft"]);
+        hand.run(&["backup"]);
+        let [repair, restore] = recover_by_hand(&hand);
+        [moved, repair, restore]
+    };
+    let hand = ByHand::start(&source, &bao, "");
+    let ours = |words: &[&str]| time(&source, words);
+    let clean_up = || ours(&["cleanup", "--all", "--grace=0s"]);
+
+    figures.add(
+        "check, on file storage",
+        &ours(&["check"]),
+        hand.run(&["check"]),
+    );
+    let moved = hand.run(&["migrate-raft"]);
+    figures.add("migrate-raft, nine steps", &ours(&["migrate-raft"]), moved);
+    figures.add("rollback", &ours(&LOSE_WRITES), hand.run(&["rollback"]));
+    let direct = ours(&DIRECT);
+    figures.add_goal("migrate-raft, direct route", &direct, moved);
+    figures.add("  script with a 3 s interval", &direct, tuned[0]);
+    ours(&LOSE_WRITES);
+
+    hand.run(&["move-first"]);
+    let scaled = hand.run(&["scale"]);
+    ours(&[&DIRECT[..], &["--voters=1"]].concat());
+    figures.add("scale", &ours(&["scale", "--voters=3"]), scaled);
+    figures.add("cleanup", &clean_up(), hand.run(&["cleanup"]));
+    figures.add("check, on Raft", &ours(&["check"]), hand.run(&["check"]));
+    let saved = ours(&["backup", &path("backups")]);
+    figures.add("backup", &saved, hand.run(&["backup"]));
+    let files = fs::read_dir(path("backups"))
+        .expect("the backups")
+        .flatten();
+    let mut files = files.map(|it| it.path());
+    let backup = files.find(|it| it.extension() == Some("snap".as_ref()));
+    let backup = backup.expect("a snapshot").display().to_string();
+
+    let [repaired, restored] = recover_by_hand(&hand);
+    source.lose_disks(&[1, 2]);
+    let repair = ours(&["repair"]);
+    figures.add_goal("repair of a lost quorum", &repair, repaired);
+    figures.add("  script with a 3 s interval", &repair, tuned[1]);
+    let routes = [
+        ("restore", &[][..]),
+        ("restore, direct route", &["--runbook=restore-direct"]),
+    ];
+    for (name, flags) in routes {
+        clean_up();
+        source.lose_disks(&[0, 1, 2]);
+        let restore = ours(&[&["restore", &backup, "--lose-writes"], flags].concat());
+        figures.add_goal(name, &restore, restored);
+        figures.add("  script with a 3 s interval", &restore, tuned[2]);
+    }
+
+    let keys = path("keys.json");
+    let changes: [(&[&str], &[&str]); 4] = [
+        (&["restart"], &[]),
+        (&["upgrade", "--to=2.7.2"], &[]),
+        (
+            &["rotate-keys", "--shares=5", "--threshold=3", "--out", &keys],
+            &[],
+        ),
+        (&["migrate-seal", "--seal", &seal], &[&seal]),
+    ];
+    for (words, arguments) in changes {
+        clean_up();
+        if words[0] == "upgrade" {
+            install(&bao, Path::new(NEWER_BAO));
+        }
+        let theirs = hand.run(&[&words[..1], arguments].concat());
+        figures.add(words[0], &ours(words), theirs);
+    }
+}
+
+/// Returns the seconds of a repair, and of a restore.
+fn recover_by_hand(hand: &ByHand) -> [f64; 2] {
+    [["lose-quorum", "repair"], ["lose-all", "restore"]].map(|[accident, cure]| {
+        hand.run(&[accident]);
+        hand.run(&[cure])
+    })
+}
+
+/// One command of `baoctl`.
+struct Timed {
+    seconds: f64,
+    peak_mib: f64,
+    /// The actions that took half a second or more.
+    profile: String,
+}
+
+fn time(source: &Source, words: &[&str]) -> Timed {
+    let is_run = !["check", "backup"].contains(&words[0]);
+    let consent = if is_run { &CONSENT[..] } else { &[] };
+    let (log, mut peak_mib) = (source.directory.path().join("output"), 0.0);
+    let mut command = source.command(&[words, consent].concat());
+    let output = File::create(&log).expect("a file");
+    command
+        .stderr(output.try_clone().expect("a file"))
+        .stdout(output);
+    let (began, mut process) = (Instant::now(), command.spawn().expect("baoctl runs"));
+    while process.try_wait().expect("its state").is_none() {
+        peak_mib = read_peak(process.id()).unwrap_or(peak_mib);
+        sleep(Duration::from_millis(10));
+    }
+    let seconds = began.elapsed().as_secs_f64();
+    let output = fs::read_to_string(log).expect("its output");
+    let has_passed = process.wait().expect("its exit code").success();
+    assert!(has_passed, "{words:?}: {output}");
+    let describe = |line: &str| {
+        let event: Value = serde_json::from_str(line).ok()?;
+        let took = event["seconds"].as_f64().filter(|it| *it >= 0.5)?;
+        Some(format!("{} {took:.1}", event["action"].as_str()?))
+    };
+    Timed {
+        seconds,
+        peak_mib,
+        profile: output.lines().filter_map(describe).join(", "),
+    }
+}
+
+/// The results for one size.
+struct Figures {
+    entries: usize,
+    table: Table,
+    details: Vec<String>,
+}
+
+impl Figures {
+    fn new(entries: usize) -> Self {
+        let title = format!("whole command, {entries} entries, s");
+        Self {
+            entries,
+            table: Table::new(&title, "baoctl", "script"),
+            details: Vec::new(),
+        }
+    }
+
+    fn add(&mut self, name: &str, ours: &Timed, theirs: f64) {
+        self.add_row(name, ours, theirs, None);
+    }
+
+    fn add_goal(&mut self, name: &str, ours: &Timed, theirs: f64) {
+        let goal = Target::below(ours.seconds / theirs, 0.5, "x");
+        self.add_row(name, ours, theirs, (self.entries >= LARGE).then_some(goal));
+    }
+
+    fn add_row(&mut self, name: &str, ours: &Timed, theirs: f64, target: Option<Target>) {
+        self.table.row(name, ours.seconds, theirs, target);
+        if !name.starts_with(' ') {
+            let (peak, profile) = (ours.peak_mib, &ours.profile);
+            self.details
+                .push(format!("  {name}: {peak:.0} MiB; {profile}"));
+        }
+    }
+
+    fn print(&self) {
+        self.table.print();
+        println!("peak memory, target < 100 MiB; seconds of the longer actions");
+        println!("{}", self.details.join("\n"));
+    }
+}
