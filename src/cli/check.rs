@@ -197,7 +197,7 @@ async fn check_health(
         // An unfinished run has changed the configuration itself.
         let lock = lock_scratch_server(&target, &chain).filter(|_| unfinished.is_none());
         let armed = lock.is_some().then(Armed::for_backup);
-        let tried = Box::pin(check_next_start(ctx, armed.as_ref())).await;
+        let tried = Box::pin(check_next_start(ctx, &report.unloaded, armed.as_ref())).await;
         let finding = tried.map_err(failed)?;
         ctx.observer.observe(&Event::Check(finding.clone()));
         report.next.retain(|_| finding.status != CheckStatus::Fail);

@@ -54,6 +54,14 @@ fn expect_refused(deployed: Result<(), String>, words: &str) -> String {
     said
 }
 
+/// Runs the command in backquotes that begins so, and returns its output.
+#[track_caller]
+fn run_printed(text: &str, start: &str) -> String {
+    let printed = text.split('`').find(|it| it.starts_with(start));
+    let printed = printed.unwrap_or_else(|| panic!("no `{start}` in {text}"));
+    expect_success(&cluster().shell(printed).output().unwrap(), printed)
+}
+
 pub fn old_values_fail_and_the_saved_ones_deploy() -> Figures {
     let (release, helm) = (Release::install("guard", PLAIN), &cluster().helm);
     let asked = release.run(&[&DIRECT[..], &["--yes"]].concat()).expect(3);
@@ -92,7 +100,10 @@ pub fn old_values_fail_and_the_saved_ones_deploy() -> Figures {
         &format!("-f {file} --set server.ha.replicas=1"),
     );
     expect_refused(single, "needs 2 members for its quorum");
-    release.run(&["check"]).expect(0);
+    let checked = release.run(&["check"]).expect(0).text;
+    assert!(!checked.contains("the guard is lifted"), "{checked}");
+    let values = run_printed(&checked, "helm get values");
+    assert!(values.contains("replicas: 3"), "{values}");
     deploy(&release, helm, &format!("-f {file}")).unwrap();
     assert_eq!(list_pods(&release), pods);
     let gap = client.end_without_errors();
@@ -101,11 +112,7 @@ pub fn old_values_fail_and_the_saved_ones_deploy() -> Figures {
 
     // The guard has outlasted that deployment, and the printed line lifts it.
     expect_refused(deploy(&release, helm, ""), OTHER_STORAGE);
-    let printed = said
-        .split('`')
-        .find(|it| it.starts_with("kubectl label"))
-        .unwrap();
-    expect_success(&cluster().shell(printed).output().unwrap(), printed);
+    run_printed(&said, "kubectl label");
     let emptied = r#"--patch={"data": {"extraconfig-from-values.hcl": ""}}"#;
     release.kubectl(&[
         "patch",
@@ -113,6 +120,8 @@ pub fn old_values_fail_and_the_saved_ones_deploy() -> Figures {
         "--dry-run=server",
         emptied,
     ]);
+    run_printed(&release.run(&["check"]).expect(0).text, "kubectl label");
+    expect_refused(deploy(&release, helm, ""), OTHER_STORAGE);
     Figures {
         client: Some(gap),
         ..Figures::default()

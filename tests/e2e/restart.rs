@@ -72,6 +72,11 @@ pub fn restart_loads_new_values_and_refuses_bad_ones() -> Figures {
     upgrade(&release, &["--set", "server.extraEnvironmentVars.TZ=UTC"]);
     let changed = "the pod template (containers.openbao.env.TZ)";
     check(&release, 0, &[changed, "opens a copy of the data"]);
+
+    deploy(&release, r#"telemetry { usage_gauge_period = "1 day" }"#);
+    check(&release, 5, &["unknown unit"]);
+    deploy(&release, r#"telemetry { statsd_address = "metrics:8125" }"#);
+    check(&release, 0, &["telemetry.statsd_address was not tried"]);
     Figures {
         client,
         ..Figures::default()

@@ -225,9 +225,10 @@ fn file_storage_and_an_unhealthy_cluster_are_refused() {
         &["migrate-seal", "--seal=shamir"],
         &["rotate-keys", "--shares=3", "--threshold=2", &out],
     ] {
-        run(&target, command)
-            .expect_code(5)
-            .expect_words(&[&format!("{member} is down or sealed")]);
+        run(&target, command).expect_code(5).expect_words(&[
+            &format!("{member} is down or sealed"),
+            "next:    baoctl repair",
+        ]);
     }
     assert!(!target.path("new.json").exists());
 }

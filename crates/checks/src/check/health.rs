@@ -44,8 +44,8 @@ pub struct HealthCheck<'a> {
 pub struct HealthReport {
     pub findings: Vec<Finding>,
     pub is_served: bool,
-    /// True if a member would start with something that it has not loaded.
-    has_unloaded: bool,
+    /// What the members would load at their next start, and do not run with.
+    pub unloaded: Vec<String>,
     /// The repair of a broken cluster, or the commands that improve a healthy one.
     pub next: Vec<NextStep>,
 }
@@ -126,9 +126,9 @@ impl HealthCheck<'_> {
             ))
             .await;
         }
-        let (mut next, mut has_unloaded) = (Vec::new(), false);
+        let (mut next, mut unloaded) = (Vec::new(), Vec::new());
         if is_served {
-            has_unloaded = self
+            unloaded = self
                 .check_unloaded(&members.list_serving(), &mut found)
                 .await;
             next = self.check_served(&members, keys, &mut found).await?;
@@ -139,7 +139,7 @@ impl HealthCheck<'_> {
         Ok(HealthReport {
             findings: found.list,
             is_served,
-            has_unloaded,
+            unloaded,
             next,
         })
     }

@@ -1,7 +1,7 @@
 //! Checks that the server answers which the other checks ask.
 
 use super::Findings;
-use crate::context::{Context, Error, Result};
+use crate::context::{Context, Error, Remedy, Result};
 use baoctl_bao::SealStatus;
 
 const ID: &str = "server-reachable";
@@ -48,7 +48,8 @@ pub(super) async fn check_cluster(
             has_leader = !answer.leader_address.is_empty();
         } else {
             let diagnosis = ctx.platform.diagnosis_hint(member);
-            let hint = format!("start and unseal it first; {diagnosis}");
+            findings.remedy = Some(Remedy::Repair);
+            let hint = format!("start and unseal it first, or run `baoctl repair`; {diagnosis}");
             findings.fail(ID, format!("{member} is down or sealed"), hint);
             return Ok(None);
         }

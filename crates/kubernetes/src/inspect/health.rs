@@ -33,6 +33,7 @@ impl Surroundings for KubernetesPlatform {
             "raft-owner",
             self.check_owner_agrees().await.map(Vec::from_iter),
         );
+        found.add_all("raft-guard", self.check_guard().await.map(Vec::from_iter));
         Ok(found.list)
     }
 

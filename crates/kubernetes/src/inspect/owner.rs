@@ -66,10 +66,10 @@ impl KubernetesPlatform {
         Ok(is_other.then(|| name_owner(&managers, self.driver)))
     }
 
-    /// Says how the owner gets the release as it runs.
-    fn describe_handover(&self) -> String {
+    /// Says how the owner gets the release as it runs, or as it ran at a revision.
+    fn describe_handover(&self, revision: Option<u64>) -> String {
         if self.driver.uses_helm() {
-            let values = self.helm.values_command(None);
+            let values = self.helm.values_command(revision);
             return format!(
                 "save the output of `{values}`, which may hold secrets. Give it that file as its last values, and apply: \
                  `baoctl docs other-tools`"
@@ -96,7 +96,7 @@ impl KubernetesPlatform {
                 why,
                 format!(
                     "baoctl cannot suspend it: let it apply nothing. After the run, {}",
-                    self.describe_handover()
+                    self.describe_handover(None)
                 ),
             )
         }))
@@ -118,7 +118,10 @@ impl KubernetesPlatform {
                     .transpose()?
                 {
                     Some(it) if it.storage != StorageKind::Raft.name() => {
-                        format!("return to {} storage, and stop the cluster", it.storage)
+                        let old = it.storage;
+                        format!(
+                            "return to {old} storage, and stop the cluster, unless the guard refuses it"
+                        )
                     }
                     _ => "undo that".to_owned(),
                 },
@@ -135,7 +138,12 @@ impl KubernetesPlatform {
         let why = format!(
             "{owner} has not applied what baoctl has changed: with its old files, its next apply would {effect}"
         );
-        Ok(Some(warn(why, self.describe_handover())))
+        // After a refused upgrade, helm would print the refused values.
+        let mut revision = None;
+        if self.driver.uses_helm() {
+            revision = Some(self.deployed_revision().await?);
+        }
+        Ok(Some(warn(why, self.describe_handover(revision))))
     }
 }
 

@@ -22,6 +22,7 @@ use crate::api::objects::Payload;
 use crate::api::wait::{POLL_INTERVAL, wait_until};
 use crate::pods::members::wanted_replicas;
 use baoctl_core::journal::Armed;
+use baoctl_core::model::Finding;
 use baoctl_platform::{Error, Result, bail, refused};
 
 const OBJECTS: &str = include_str!("../../../../docs/guard.yaml");
@@ -73,13 +74,33 @@ impl KubernetesPlatform {
 
     /// Says how to deploy the release, and how to lift the guard.
     fn describe_guard(&self, members: u32) -> String {
-        let (map, set) = (&self.config_source.object, &self.layout.set);
         format!(
-            "Deploy it with server.ha.enabled=true, server.ha.raft.enabled=true, server.ha.replicas={members} and the \
-             server.ha.raft.config that runs: `baoctl land` writes these values. To lift this guard: \
-             `kubectl label -n {} configmap/{map} statefulset/{set} {LABEL}-`",
-            self.cluster.namespace()
+            "Deploy it with server.ha.enabled=true, server.ha.raft.enabled=true, server.ha.replicas={members} and \
+             today's server.ha.raft.config. In a Git checkout, `baoctl land` writes these values; without one, use \
+             changed-values.yaml of the run. To lift this guard: `{}-`",
+            self.name_label()
         )
+    }
+
+    /// Returns the command that changes the label, without its value.
+    fn name_label(&self) -> String {
+        let (map, set) = (&self.config_source.object, &self.layout.set);
+        let namespace = self.cluster.namespace();
+        format!("kubectl label -n {namespace} configmap/{map} statefulset/{set} {LABEL}")
+    }
+
+    /// Warns if the label was taken away. A rollback removes the hint too.
+    pub(crate) async fn check_guard(&self) -> Result<Option<Finding>> {
+        let set = self.stateful_set().await?;
+        let is_lifted = set.annotations().contains_key(HINT) && !set.labels().contains_key(LABEL);
+        Ok(is_lifted.then(|| {
+            let (command, members) = (self.name_label(), wanted_replicas(&set));
+            Finding::warn(
+                "raft-guard",
+                "the guard is lifted: a deployment of the old values would stop the cluster",
+                format!("with all members in the release, place it again: `{command}={members} --overwrite`"),
+            )
+        }))
     }
 
     /// Writes the label and the hint of both objects, or removes them.

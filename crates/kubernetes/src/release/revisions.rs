@@ -94,7 +94,7 @@ impl KubernetesPlatform {
 
     /// Returns the revision in force, or the last one: a failed `helm rollback` leaves none in
     /// force.
-    pub(super) async fn deployed_revision(&self) -> Result<u64> {
+    pub(crate) async fn deployed_revision(&self) -> Result<u64> {
         let history = self.list_revisions().await?;
         self.deployed_in(&history)
             .or_else(|error| history.after(0).pop().ok_or(error))

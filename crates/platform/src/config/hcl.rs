@@ -92,6 +92,12 @@ impl Object {
             .filter(|it| it.keys[0].eq_ignore_ascii_case(name))
     }
 
+    /// Returns the attributes and blocks with none of these names.
+    pub fn items_except<'a>(&'a self, names: &'a [&str]) -> impl Iterator<Item = &'a Item> {
+        let is_named = |item: &Item| names.iter().any(|it| item.keys[0].eq_ignore_ascii_case(it));
+        self.0.iter().filter(move |it| !is_named(it))
+    }
+
     /// True if it has an attribute or a block with this name.
     pub fn has_item(&self, name: &str) -> bool {
         self.items(name).next().is_some()

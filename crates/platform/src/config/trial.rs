@@ -6,14 +6,28 @@ use super::{STORAGE, quote};
 use crate::Result;
 
 /// Settings that write to the source's files or reach other systems, and one that the trial sets.
-const DISABLED: [&str; 7] = [
+const DISABLED: [&str; 6] = [
     "audit",
     "initialize",
     "log_file",
     "pid_file",
     "service_registration",
-    "telemetry",
     "raw_storage_endpoint",
+];
+const TELEMETRY: &str = "telemetry";
+/// The settings of that stanza which send nothing. Source: `configutil/telemetry.go` of OpenBao.
+const OWN_METRICS: [&str; 11] = [
+    "add_lease_metrics_namespace_labels",
+    "disable_hostname",
+    "enable_hostname_label",
+    "filter_default",
+    "lease_metrics_epsilon",
+    "maximum_gauge_cardinality",
+    "metrics_prefix",
+    "num_lease_metrics_buckets",
+    "prefix_filter",
+    "prometheus_retention_time",
+    "usage_gauge_period",
 ];
 const GENERATE_ROOT: &str = "disable_unauthed_generate_root_endpoints";
 
@@ -48,6 +62,18 @@ pub fn redirect(
     for name in DISABLED {
         edits.disable(&body, name);
     }
+    let stanzas = Vec::from_iter(body.blocks(&[TELEMETRY]));
+    for stanza in &stanzas {
+        for setting in stanza.object.items_except(&OWN_METRICS) {
+            edits.disable_at(&setting.span);
+        }
+    }
+    // A list of several objects is no block, and a server may read it all the same.
+    for item in body.items(TELEMETRY) {
+        if stanzas.iter().all(|it| *it.span != item.span) {
+            edits.disable_at(&item.span);
+        }
+    }
     let (of_seals, others): (Vec<_>, Vec<_>) =
         body.blocks(&["plugin"]).partition(|it| it.kind() == "kms");
     // In JSON all plugins are one item.
@@ -77,6 +103,16 @@ pub fn redirect(
         }
     }
     Ok(edits.apply())
+}
+
+/// True if a scratch server runs without this setting, such as `telemetry.statsd_address`.
+pub fn is_left_out(setting: &str) -> bool {
+    let mut path = setting.split('.');
+    match (path.next().unwrap_or_default(), path.next()) {
+        (TELEMETRY, Some(name)) => !OWN_METRICS.contains(&name),
+        ("plugin", kind) => kind != Some("kms"),
+        (name, _) => DISABLED.contains(&name),
+    }
 }
 
 fn on_loopback(port: u16) -> String {
@@ -112,6 +148,28 @@ fn add_listener(text: &str, access: TrialAccess<'_>, edits: &mut TextEdits<'_>) 
 mod tests {
     use super::*;
     use crate::config::ServerConfig;
+
+    #[test]
+    fn trial_keeps_only_the_telemetry_that_sends_nothing() {
+        let hcl =
+            r#"telemetry { usage_gauge_period = "1 day" StatsD_address = "a:1" new_sink = "b" }"#;
+        let json = r#"{"telemetry": [{"usage_gauge_period": "1 day", "statsd_address": "a:1"}]}"#;
+        let list = r#"{"telemetry": [{"statsd_address": "a:1"}, {}]}"#;
+        let kept = &["telemetry.usage_gauge_period"][..];
+        for (text, kept) in [(hcl, kept), (json, kept), (list, &[])] {
+            let trial = redirect(text, &[], TrialAccess::Port(8200), || Ok(9000)).unwrap();
+            let list_names = |text: &str| {
+                let body = Object::parse(text).unwrap();
+                Vec::from_iter(body.list_settings().into_iter().map(|it| it.0))
+            };
+            let mut loaded = list_names(&trial);
+            loaded.retain(|it| !it.contains("disabled_"));
+            assert_eq!(loaded, kept);
+            let mut tried = list_names(text);
+            tried.retain(|it| !is_left_out(it) && it != TELEMETRY);
+            assert_eq!(tried, kept);
+        }
+    }
 
     #[test]
     fn trial_keeps_tls_and_has_no_peer_no_audit_device_and_other_addresses() {

@@ -8,14 +8,19 @@ use crate::action::prelude::*;
 use baoctl_core::files::remove_file;
 use baoctl_core::model::Finding;
 use baoctl_platform::ServerChange;
+use baoctl_platform::config::trial::is_left_out;
 use baoctl_storage::EntryFilter;
 
 const NEXT_START: &str = "server-next-start";
 
 /// Opens a harmless copy of the data on a scratch server with the members' next configuration.
 ///
-/// Without `armed`, a run may be using the scratch server.
-pub async fn check_next_start(ctx: &Context, armed: Option<&Armed>) -> Result<Finding> {
+/// `changed` names what they have not loaded. Without `armed`, a run may be using the scratch server.
+pub async fn check_next_start(
+    ctx: &Context,
+    changed: &[String],
+    armed: Option<&Armed>,
+) -> Result<Finding> {
     let Some(armed) = armed else {
         let why = "not checked: a run is unfinished, and may be using the scratch server";
         return Ok(Finding::warn(NEXT_START, why, "check again after its end"));
@@ -33,7 +38,10 @@ pub async fn check_next_start(ctx: &Context, armed: Option<&Armed>) -> Result<Fi
                 ServerChange::default(),
             );
             let opened = open_on_scratch(ctx, copy, &change, file.has_auto_seal(), armed).await;
-            judge(opened.map(|it| it.warnings))
+            let untried = changed.iter().filter(|it| is_left_out(it));
+            let untried =
+                untried.map(|it| format!("{it} was not tried: it could reach other systems"));
+            judge(opened.map(|it| it.warnings.into_iter().chain(untried).collect()))
         }
         Err(error) => Finding::unchecked(NEXT_START, error),
     };

@@ -5,16 +5,17 @@ use itertools::Itertools;
 use super::{HealthCheck, HealthReport};
 use crate::check::Findings;
 use baoctl_bao::SealStatus;
+use baoctl_core::model::CheckStatus;
 
 const CONFIG: &str = "server-config";
 
 impl HealthCheck<'_> {
-    /// Warns once for all members that lack the same. Returns true if one lacks anything.
+    /// Warns once for all members that lack the same. Returns all that they lack.
     pub(super) async fn check_unloaded(
         &self,
         serving: &[(String, SealStatus)],
         found: &mut Findings,
-    ) -> bool {
+    ) -> Vec<String> {
         let mut compared = Vec::new();
         for (member, _) in serving {
             let unloaded = self.ctx.platform.settings().list_unloaded(member).await;
@@ -23,22 +24,26 @@ impl HealthCheck<'_> {
         let is_known = compared.len() == serving.len();
         compared.retain(|it| !it.0.is_empty());
         compared.sort();
+        let hint = if found.list.iter().any(|it| it.status == CheckStatus::Fail) {
+            "restart no member yet: one that is down may have failed on that change".to_owned()
+        } else {
+            format!("{} tries that, and loads it", self.suggest("restart"))
+        };
         for same in compared.chunk_by(|a, b| a.0 == b.0) {
             let (members, names) = (same.iter().map(|it| it.1).join(", "), same[0].0.join(", "));
             let why = format!("changed since the start of {members}: {names}");
-            let hint = format!("{} tries that, and loads it", self.suggest("restart"));
-            found.warn(CONFIG, why, hint);
+            found.warn(CONFIG, why, &hint);
         }
         if is_known && compared.is_empty() {
             found.pass(CONFIG, "a restart would load what the members run with");
         }
-        !compared.is_empty()
+        compared.into_iter().flat_map(|it| it.0).unique().collect()
     }
 }
 
 impl HealthReport {
     /// True if nothing has failed, and no server has yet started on the members' next configuration.
     pub fn needs_trial(&self) -> bool {
-        self.has_unloaded && self.list_failed().next().is_none()
+        !self.unloaded.is_empty() && self.list_failed().next().is_none()
     }
 }
