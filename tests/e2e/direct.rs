@@ -68,6 +68,9 @@ fn migrate_after_restart(parts: &mut BTreeMap<String, Vec<f64>>) -> (f64, Figure
     for (part, took) in seconds {
         parts.entry(part).or_default().push(took);
     }
+    let of_helper = "--field-selector=involvedObject.name=baoctl-volume-openbao-0";
+    let events = release.kubectl(&["get", "events", of_helper, "-o=name"]);
+    assert_eq!(events, "", "clients have waited for a helper pod");
     let client = Some(gap);
     let figures = verify_migration(&release, &output);
     release.expect_hook_unseals();

@@ -53,6 +53,8 @@ impl Action for OpenPorts {
             );
         }
         let placed = placed_followers(ctx);
+        ctx.meter
+            .waiting("test pods on the members' nodes to reach each other");
         let test = async {
             let nodes = ctx.platform.test_connections(&placed, &armed).await?;
             let tested = TestedNodes { nodes };

@@ -92,6 +92,8 @@ impl Action for ReplaceSource {
         } else {
             check_source_is_unchanged(ctx).await?;
         }
+        ctx.meter
+            .waiting(&format!("{first} to stop, and to start on Raft"));
         if !self.serves_clients_in(ctx) {
             ctx.platform.restart_server(&first, &armed).await?;
         } else if let Err(error) = start_and_serve(ctx, &first, &armed).await {

@@ -15,7 +15,7 @@ use tokio::time::timeout;
 
 use super::exits::Exits;
 use super::probe;
-use super::status::{self, container_status, has_started, instance_of, unreported_instance};
+use super::status::{self, instance_of, never_ran, unreported_instance};
 use crate::api::client::{change, ignore_status};
 use crate::api::exec::Shell;
 use crate::api::objects::with_uid;
@@ -177,6 +177,9 @@ impl KubernetesPlatform {
             } else if !(new && self.is_current(&pod).await?) {
                 self.delete_pod(member, uid, armed).await?;
             }
+        } else if ordinal > 0 {
+            // A quota for the members has no room for this pod beside the helper of the first.
+            self.volumes.remove_helper(&self.layout.member(0)).await?;
         }
         self.await_answer(member, None).await
     }
@@ -284,7 +287,10 @@ impl KubernetesPlatform {
             }
             let container = &self.layout.container;
             Ok(match node.seal_status().await {
-                Ok(_) => Ok(()),
+                Ok(_) => {
+                    self.volumes.note_answer(&pod);
+                    Ok(())
+                }
                 Err(error) if error.is_other_seal() => Ok(()),
                 Err(_) if instance_of(&pod, container).is_none() => {
                     if let Some(why) = exits.lock().await.find_repeated(self, &pod).await {
@@ -316,9 +322,4 @@ impl KubernetesPlatform {
         let member = pod.to_owned();
         Error::DidNotStart { member, why, log }
     }
-}
-
-/// True if the pod's server has not run yet. A new pod would gain nothing.
-fn never_ran(pod: &Pod, container: &str) -> bool {
-    container_status(pod, container).is_none_or(|it| !has_started(it) && it.restart_count == 0)
 }

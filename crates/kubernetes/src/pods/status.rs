@@ -60,6 +60,11 @@ pub(crate) fn unreported_instance(pod: &Pod, container: &str) -> Option<Instance
     Some(instance(pod, status.restart_count + i32::from(has_ended)))
 }
 
+/// True if the pod's server has not run yet, as far as the kubelet has reported.
+pub(crate) fn never_ran(pod: &Pod, container: &str) -> bool {
+    container_status(pod, container).is_none_or(|it| !has_started(it) && it.restart_count == 0)
+}
+
 fn instance(pod: &Pod, restarts: i32) -> Instance {
     Instance {
         id: pod.metadata.uid.clone().unwrap_or_default(),

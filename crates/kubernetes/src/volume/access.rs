@@ -3,7 +3,7 @@
 //! Commands run in the server's own container if that has the programs they need, and otherwise in
 //! a helper pod that mounts the same volume on the same node.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Mutex, PoisonError};
 
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
@@ -65,6 +65,8 @@ pub(crate) struct VolumeAccess {
     pub(super) source: SourceDirectory,
     /// Members' containers by identity; true for those with the programs.
     known: Mutex<HashMap<String, bool>>,
+    /// The uids of pods whose server has answered.
+    answered: Mutex<HashSet<String>>,
 }
 
 /// A member's data directory, with a shell that can read it.
@@ -102,6 +104,7 @@ impl VolumeAccess {
             source: SourceDirectory::default(),
             options,
             known: Mutex::default(),
+            answered: Mutex::default(),
         }
     }
 
@@ -160,8 +163,7 @@ impl VolumeAccess {
             return Ok(None);
         }
         let pod = self.cluster.find_pod(member).await?;
-        let server = pod.as_ref();
-        let server = server.and_then(|pod| helper_pod::container_with(pod, &pvc));
+        let server = pod.as_ref().and_then(|it| self.find_server(it, &pvc));
         if !in_helper
             && let Some(server) = &server
             && self.has_programs(member, server).await?
@@ -188,6 +190,22 @@ impl VolumeAccess {
         };
         let created = self.create_helper(member, &pvc, node.as_deref(), level);
         created.await.map(Some)
+    }
+
+    /// Notes that the server of this pod answers.
+    ///
+    /// The kubelet reports that a second or more later, and clients would wait for a helper pod.
+    pub(crate) fn note_answer(&self, pod: &Pod) {
+        let mut answered = self.answered.lock().unwrap_or_else(PoisonError::into_inner);
+        answered.extend(pod.uid());
+    }
+
+    /// Returns the container of a member's server, if it runs.
+    fn find_server(&self, pod: &Pod, pvc: &str) -> Option<RunningContainer> {
+        let answered = self.answered.lock().unwrap_or_else(PoisonError::into_inner);
+        let unreported = helper_pod::unreported_container_with(pod, pvc);
+        let unreported = unreported.filter(|_| pod.uid().is_some_and(|it| answered.contains(&it)));
+        helper_pod::container_with(pod, pvc).or(unreported)
     }
 
     /// Removes a member's helper pod, if there is one, and waits until it is gone.

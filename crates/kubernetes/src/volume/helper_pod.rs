@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::api::labels::{MANAGED_BY, OURS, is_ours};
 use crate::pods::builder::TemporaryPod;
-use crate::pods::status::{check_start, container_status, instance_of};
+use crate::pods::status::{check_start, container_status, instance_of, never_ran};
 use crate::release::layout::server_in;
 use baoctl_platform::{Error, Result};
 
@@ -189,6 +189,23 @@ const SETTLED: i64 = 10;
 
 /// Returns the running container that mounts the PVC; `None` if it may end at any moment.
 pub(crate) fn container_with(pod: &Pod, pvc: &str) -> Option<RunningContainer> {
+    find_container(pod, pvc, |name| {
+        let running = instance_of(pod, name).filter(|_| !may_fail_again(pod, name));
+        Some(running?.restarts)
+    })
+}
+
+/// Returns that container before the kubelet has reported its first start.
+pub(crate) fn unreported_container_with(pod: &Pod, pvc: &str) -> Option<RunningContainer> {
+    find_container(pod, pvc, |name| never_ran(pod, name).then_some(0))
+}
+
+/// Returns the container that mounts the PVC, if `count_restarts` finds it running.
+fn find_container(
+    pod: &Pod,
+    pvc: &str,
+    count_restarts: impl Fn(&str) -> Option<u32>,
+) -> Option<RunningContainer> {
     if pod.metadata.deletion_timestamp.is_some() {
         return None;
     }
@@ -196,13 +213,10 @@ pub(crate) fn container_with(pod: &Pod, pvc: &str) -> Option<RunningContainer> {
     let volume = volume_of(spec, pvc)?;
     let mut containers = spec.containers.iter();
     let container = containers.find(|it| !mounts_of(it, volume).is_empty())?;
-    if may_fail_again(pod, &container.name) {
-        return None;
-    }
     let uid = pod.metadata.uid.as_deref().unwrap_or_default();
     Some(RunningContainer {
         name: container.name.clone(),
-        identity: format!("{uid}/{}", instance_of(pod, &container.name)?.restarts),
+        identity: format!("{uid}/{}", count_restarts(&container.name)?),
     })
 }
 
@@ -363,8 +377,13 @@ mod tests {
             "Pending",
         );
         assert!(container_with(&waits, "data-openbao-0").is_none());
+        assert_eq!(
+            unreported_container_with(&waits, "data-openbao-0"),
+            Some(found)
+        );
         assert!(is_usable(&waits, Some("n1")));
         let ended = running(&json!({"terminated": {"exitCode": 128}}), "Failed");
+        assert!(unreported_container_with(&ended, "data-openbao-0").is_none());
         assert!(!is_usable(&ended, None));
         for (started, is_used) in [
             ("2020-01-01T00:00:00Z", true),
