@@ -154,7 +154,7 @@ mod tests {
         let hcl =
             r#"telemetry { usage_gauge_period = "1 day" StatsD_address = "a:1" new_sink = "b" }"#;
         let json = r#"{"telemetry": [{"usage_gauge_period": "1 day", "statsd_address": "a:1"}]}"#;
-        let list = r#"{"telemetry": [{"statsd_address": "a:1"}, {}]}"#;
+        let list = r#"telemetry = [{statsd_address = "a:1"}, {}]"#;
         let kept = &["telemetry.usage_gauge_period"][..];
         for (text, kept) in [(hcl, kept), (json, kept), (list, &[])] {
             let trial = redirect(text, &[], TrialAccess::Port(8200), || Ok(9000)).unwrap();

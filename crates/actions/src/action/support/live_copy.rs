@@ -1,7 +1,7 @@
 //! A copy of the data directory while its server runs.
 
-use super::run_files::{convert_options, open_run_file};
-use super::source::{count_source, read_manifest};
+use super::run_files::{convert_options, count_source, open_run_file};
+use super::source::read_manifest;
 use super::stopwatch::Stopwatch;
 use crate::action::prelude::*;
 use baoctl_core::files::hash_file;

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::action::prelude::*;
 use baoctl_core::files::{hash_file, remove_file};
+use baoctl_core::model::{SharedMeter, Unit};
 use baoctl_storage::{ConvertOptions, ReadOptions, SnapshotReader, SourceState};
 
 pub(crate) use baoctl_checks::context::{BACKUP_SNAPSHOT, MEMBER_STORES};
@@ -79,4 +80,12 @@ pub(crate) async fn hash_run_file(path: &Path) -> Result<String> {
 /// Returns the options that convert all entries, with a temporary file beside those of the run.
 pub(crate) fn convert_options(ctx: &Context, phase: SourceState) -> ConvertOptions<'static> {
     ConvertOptions::new(ReadOptions::new(phase), ctx.platform.run_dir())
+}
+
+/// Returns the meter for a pass over the source's files, with their number as its total.
+pub fn count_source(ctx: &Context) -> SharedMeter {
+    if let Some(source) = ctx.find::<Source>() {
+        ctx.meter.total(Unit::Entries, source.entries);
+    }
+    ctx.meter.clone()
 }

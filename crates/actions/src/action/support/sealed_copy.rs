@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::data_keys::data_key_fingerprints;
-use super::run_files::{SealedCopyFiles, convert_options, hash_run_file, open_run_file};
+use super::run_files::{
+    SealedCopyFiles, convert_options, count_source, hash_run_file, open_run_file,
+};
 use super::snapshot::prepare_snapshot;
-use super::source::{count_source, read_manifest};
+use super::source::read_manifest;
 use super::source_cluster::copy_newest_store;
 use super::trial::raft_tls_of;
 use crate::action::prelude::*;

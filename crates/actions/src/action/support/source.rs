@@ -1,9 +1,9 @@
 //! The source: a server that runs, then the data directory that it leaves sealed.
 
 use super::cluster::clear_raft_files;
+use super::run_files::count_source;
 use super::source_cluster::{check_source_is_stopped, list_source_entries};
 use crate::action::prelude::*;
-use baoctl_core::model::{SharedMeter, Unit};
 use baoctl_storage::{DigestList, SourceState};
 
 /// Returns why the source is not in the state that the preflight checks found.
@@ -71,14 +71,6 @@ pub async fn read_manifest(ctx: &Context, state: SourceState) -> Result<DigestLi
     let state = ctx.choose_read(state).await?;
     let (first, meter) = (ctx.first()?, count_source(ctx));
     Ok(ctx.platform.data_manifest(&first, state, &*meter).await?)
-}
-
-/// Returns the meter for a pass over the source's files, with their number as its total.
-pub fn count_source(ctx: &Context) -> SharedMeter {
-    if let Some(source) = ctx.find::<Source>() {
-        ctx.meter.total(Unit::Entries, source.entries);
-    }
-    ctx.meter.clone()
 }
 
 /// Returns true if the data directory is unchanged since the sealed copy was made.

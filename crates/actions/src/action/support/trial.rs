@@ -10,14 +10,13 @@ use std::sync::Arc;
 use super::data_keys::{data_key_fingerprints, split_mount_tables};
 use super::made_token::keep_made_token;
 use super::opening::{has_retired_key, read_file};
-use super::run_files::{STORE_SNAPSHOT, convert_options, open_run_file};
+use super::run_files::{STORE_SNAPSHOT, convert_options, count_source, open_run_file};
 use super::scratch_keys::{
     find_own_root_token, make_root_token, make_token_by_recovery, read_data_keys,
 };
 use super::scratch_node::{
     lead_on_store, read_failure_to_lead, restore_with_shares, start_on_store,
 };
-use super::source::count_source;
 use crate::action::prelude::*;
 use baoctl_bao::Node;
 use baoctl_checks::check::open_keyring_of;
