@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # What a user types instead of each command of baoctl. It checks nothing, and waits no longer than it must.
 #
-# It runs in a directory with `file`, the source's data, and `keys`: its root token, then its shares. `ports` has
+# It runs in a directory with `file`, the source's data, and `keys`: its root token, then 3 of its 5 shares. `ports` has
 # two for each member. BAO is the program; RAFT_OPTIONS are further lines of the stanza.
 set -euo pipefail
 mapfile -t keys <keys
 mapfile -t ports <ports
 export BAO_TOKEN=${keys[0]}
-shares=("${keys[@]:1}")
+shares=("${keys[@]:1:3}")
 
 address() { echo "http://127.0.0.1:${ports[2 * $1]}"; }
 peer() { echo "127.0.0.1:${ports[2 * $1 + 1]}"; }
@@ -92,7 +92,7 @@ add_followers() {
 
 move_to_raft() {
     stop TERM 0
-    mkdir data-0
+    mkdir -p data-0
     echo "storage_source \"file\" { path = \"file\" } storage_destination \"raft\" { $(raft 0) }
           cluster_addr = \"https://$(peer 0)\"" >migrate.hcl
     "$BAO" operator migrate -config=migrate.hcl >migrate.log 2>&1
@@ -142,8 +142,8 @@ repair)
     ;;
 restore)
     start 0
-    mapfile -t made < <(on 0 operator init -key-shares=5 "-key-threshold=${#shares[@]}" | awk '/^(Unseal Key|Initial Root)/ {print $NF}')
-    (shares=("${made[@]:0:${#shares[@]}}") && unseal 0)
+    mapfile -t made < <(on 0 operator init -key-shares=5 -key-threshold=3 | awk '/^(Unseal Key|Initial Root)/ {print $NF}')
+    (shares=("${made[@]:0:3}") && unseal 0)
     await leads 0
     BAO_TOKEN=${made[5]} on 0 operator raft snapshot restore -force backup.snap
     await has 0 sys/seal-status '"sealed":true'
@@ -153,9 +153,9 @@ restore)
     ;;
 rotate-keys)
     leader=$(find_leader)
-    nonce=$(on "$leader" operator rotate-keys -init -key-shares=5 "-key-threshold=${#shares[@]}" | awk '/^Nonce/ {print $NF}')
+    nonce=$(on "$leader" operator rotate-keys -init -key-shares=5 -key-threshold=3 | awk '/^Nonce/ {print $NF}')
     for share in "${shares[@]}"; do on "$leader" operator rotate-keys "-nonce=$nonce" "$share"; done >rotated
-    { echo "$BAO_TOKEN" && awk '/^Key [0-9]:/ {print $NF}' rotated | sed -n "1,${#shares[@]}p"; } >keys
+    { echo "$BAO_TOKEN" && awk '/^Key [0-9]:/ {print $NF}' rotated; } >keys
     ;;
 migrate-seal) cp "$2" seal.hcl && restart_each -migrate ;;
 *) echo "unknown command $1" >&2 && exit 2 ;;

@@ -45,7 +45,8 @@ fn main() {
 /// Starts a source with about this many entries.
 fn start_source(bao: &Path, entries: usize, flags: &[&str]) -> Source {
     let samples = format!("--entries={}", entries / 2);
-    let source = Source::start(bao, &[&[samples.as_str()], flags].concat());
+    let shape = [samples.as_str(), "--shares=5", "--threshold=3"];
+    let source = Source::start(bao, &[&shape, flags].concat());
     let (address, token) = (source.address(0), source.token());
     // A token with its lease has four entries, so each kind makes up a quarter.
     let request = |number: usize| match number {
