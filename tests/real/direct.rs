@@ -192,8 +192,10 @@ fn store_that_served_while_the_run_was_dead_is_not_replaced() {
 
 #[test]
 fn server_that_does_not_read_a_written_store_is_sent_to_another_runbook_before_the_outage() {
-    let ignores_store =
-        r#"case "$2" in *scratch*) rm -f "$(dirname "${2#*=}")/data/vault.db";; esac"#;
+    // A store that the server has made has its log beside it.
+    let ignores_store = r#"case "$2" in *scratch*)
+        data="$(dirname "${2#*=}")/data"; [ -d "$data/raft" ] || rm -f "$data/vault.db";;
+    esac"#;
     let target = wrapped_source(&work::bao(), ignores_store, &[]);
     let output = target.run(&[&MIGRATE[..], &SINGLE[1..]].concat());
     output
@@ -245,7 +247,7 @@ fn each_pass_over_the_data_has_a_total() {
 #[test]
 fn follower_joins_while_the_one_before_it_hangs() {
     let target = TestTarget::with_source(&["--entries=50"]);
-    let run = ["--json", "--runbook", DIRECT];
+    let run = ["--runbook", DIRECT];
     let mut running = target.start(&[&MIGRATE[..], &run].concat());
     running
         .until(|it| it["event"] == "waiting" && it.to_string().contains("openbao-1 takes share"));

@@ -227,7 +227,7 @@ fn file_storage_and_an_unhealthy_cluster_are_refused() {
     ] {
         run(&target, command).expect_code(5).expect_words(&[
             &format!("{member} is down or sealed"),
-            "next:    baoctl repair",
+            "next: baoctl repair",
         ]);
     }
     assert!(!target.path("new.json").exists());
