@@ -91,6 +91,8 @@ pub struct StartedScratch {
     pub node: Arc<dyn Node>,
     /// The time that it took to write its store and to put that in place.
     pub store_seconds: f64,
+    /// The time that it took longer than a member, because another container has received that store.
+    pub delay_seconds: f64,
     /// True if each new scratch server may make another key for the seal of the change.
     pub may_make_key: bool,
     /// The image that the members have.
@@ -105,6 +107,7 @@ impl StartedScratch {
         Self {
             node,
             store_seconds,
+            delay_seconds: 0.0,
             may_make_key: false,
             former_image: None,
             warnings: Vec::new(),

@@ -124,6 +124,7 @@ impl ScratchServer for KubernetesPlatform {
             Some(store) => self.send_store(store, &data, armed).await?,
             None => 0.0,
         };
+        let received = options.store.map(|_| Instant::now());
         let node = Arc::new(self.plain_node(NAME, PORT)?);
         let mut started = self.await_container(NAME, container, Some(&node)).await;
         if let (Err(baoctl_platform::Error::DidNotStart { log, .. }), true) =
@@ -136,6 +137,7 @@ impl ScratchServer for KubernetesPlatform {
         Ok(StartedScratch {
             node,
             store_seconds,
+            delay_seconds: received.map_or_default(|it| it.elapsed().as_secs_f64()),
             // An init container may write the file.
             may_make_key: seal.is_some_and(|it| it.0.stanza.contains("file://")),
             former_image: Some(image),

@@ -120,7 +120,7 @@ pub async fn lead_on_store(
         let started = ctx.platform.start_scratch(options, armed).await?;
         let (node, writing) = (started.node, started.store_seconds);
         timings.store = Some(writing);
-        let start = (watch.lap() - writing).max(0.0);
+        let start = (watch.lap() - writing - started.delay_seconds).max(0.0);
         if timings.start == 0.0 {
             timings.start = start;
         }
