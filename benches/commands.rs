@@ -31,15 +31,16 @@ fn main() {
     for entries in sizes.split(',') {
         let entries = entries.parse().expect("ENTRIES are numbers");
         let mut figures = Figures::new(entries);
-        measure_commands(&mut figures);
+        let moved = measure_commands(&mut figures);
+        // With child namespaces the script's followers panic, so its time is that without them.
+        let source = start_source(&common::bao(), entries, &["--namespaces"]);
+        figures.add_goal(
+            "direct route, child namespaces",
+            &time(&source, &DIRECT),
+            moved,
+        );
         figures.print();
     }
-    let mut figures = Figures::new(LARGE);
-    let source = start_source(&common::bao(), LARGE, &["--namespaces"]);
-    let theirs = ByHand::start(&source, &common::bao(), "").run(&["migrate-raft"]);
-    let ours = time(&source, &DIRECT);
-    figures.add_goal("direct route, child namespaces", &ours, theirs);
-    figures.print();
 }
 
 /// Starts a source with about this many entries.
@@ -68,7 +69,8 @@ fn start_source(bao: &Path, entries: usize, flags: &[&str]) -> Source {
     source
 }
 
-fn measure_commands(figures: &mut Figures) {
+/// Adds a row for each command, and returns the seconds of the script's migration.
+fn measure_commands(figures: &mut Figures) -> f64 {
     let own = common::directory();
     let path = |name: &str| own.path().join(name).display().to_string();
     let (bao, seal) = (own.path().join("bao"), common::write_seal(own.path()));
@@ -148,6 +150,7 @@ fn measure_commands(figures: &mut Figures) {
         let theirs = hand.run(&[&words[..1], arguments].concat());
         figures.add(words[0], &ours(words), theirs);
     }
+    moved
 }
 
 /// Returns the seconds of a repair, and of a restore.
