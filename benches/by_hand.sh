@@ -67,7 +67,7 @@ unseal() {
 }
 
 leads() { get "$1" sys/health; }
-find_leader() { for member in 0 1 2; do leads $member >/dev/null && echo $member && return; done; }
+find_leader() { for member in 0 1 2; do leads "$member" >/dev/null && echo "$member" && return; done; }
 has_three_voters() { [[ $(get 0 sys/storage/raft/configuration | grep -o '"voter":true' | wc -l) == 3 ]]; }
 follows() { has "$1" sys/leader '"leader_address":"http'; }
 
@@ -143,7 +143,7 @@ repair)
 restore)
     start 0
     mapfile -t made < <(on 0 operator init -key-shares=5 -key-threshold=3 | awk '/^(Unseal Key|Initial Root)/ {print $NF}')
-    (shares=("${made[@]:0:3}") && unseal 0)
+    for share in "${made[@]:0:3}"; do on 0 operator unseal "$share" >/dev/null; done
     await leads 0
     BAO_TOKEN=${made[5]} on 0 operator raft snapshot restore -force backup.snap
     await has 0 sys/seal-status '"sealed":true'
