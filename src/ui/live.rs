@@ -250,6 +250,9 @@ fn bar_style(theme: Theme, unit: Unit, has_rate: bool) -> ProgressStyle {
         let _ = out.write_str(&text::format_progress(unit, state.pos(), state.len()));
     };
     let rate = move |state: &ProgressState, out: &mut dyn Write| {
+        if state.pos() == 0 || Some(state.pos()) >= state.len() {
+            return;
+        }
         // A rate is far below 2^53 and not negative.
         #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss)]
         let rate = state.per_sec() as u64;

@@ -15,7 +15,7 @@ use baoctl_checks::contract::{Evidence, Observation, Outcome};
 use baoctl_core::event::Event;
 use baoctl_core::journal::{Phase, Record};
 use baoctl_core::model::Remark;
-use baoctl_core::model::{ActionStatus, Impact};
+use baoctl_core::model::{ActionStatus, Impact, show_waits};
 
 /// Tries of an observation, of an undo, and of an action. More of them do not help.
 const TRIES: u32 = 3;
@@ -63,8 +63,12 @@ impl Engine<'_> {
     pub(super) async fn run_action(
         &self,
         action: &StepAction,
-        mut ctx: Context,
+        ctx: Context,
     ) -> Result<StepOutcome> {
+        show_waits(ctx.meter.clone(), Box::pin(self.try_action(action, ctx))).await
+    }
+
+    async fn try_action(&self, action: &StepAction, mut ctx: Context) -> Result<StepOutcome> {
         let started = Instant::now();
         let is_read = action.impact == Impact::Read;
         let mut attempt = 1;

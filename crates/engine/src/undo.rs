@@ -8,8 +8,7 @@ use super::{Engine, Error, Result, RunOutcome};
 use baoctl_checks::contract::{Property, Service, UndoRole};
 use baoctl_core::event::Level;
 use baoctl_core::journal::Record;
-use baoctl_core::model::ActionStatus;
-use baoctl_core::model::Remark;
+use baoctl_core::model::{ActionStatus, Remark, show_waits};
 
 /// An action, with the calls that undo it.
 pub type Undo<'a> = (&'a StepAction, Vec<String>);
@@ -114,7 +113,7 @@ impl Engine<'_> {
         // container only now and then.
         let undo = async || {
             let armed = self.arm(action, calls.clone(), IntentKind::Undo).await?;
-            let undone = action.inner.undo(&ctx, armed).await;
+            let undone = show_waits(ctx.meter.clone(), action.inner.undo(&ctx, armed)).await;
             undone.map_err(|source| action.failed(source))
         };
         let summary = self.retry(action, 2, undo).await?;

@@ -165,6 +165,7 @@ impl Action for Init {
         }
         let name = SecretName::Temporary;
         ctx.platform.remove_secret(name, &armed).await?;
+        ctx.meter.waiting(&format!("{first} to initialise"));
         let keys = node.init(source.shares, source.threshold, &armed).await?;
         let secret = keys.to_secret();
         ctx.platform.write_secret(name, &secret, &armed).await?;

@@ -1,6 +1,8 @@
 //! Progress reports of long operations.
 
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// A unit of progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, serde::Serialize, serde::Deserialize)]
@@ -34,3 +36,27 @@ impl Meter for SilentMeter {
 
 /// A meter that several threads share.
 pub type SharedMeter = Arc<dyn Meter>;
+
+/// A shorter wait is not worth a line.
+pub const SHORT_WAIT: Duration = Duration::from_secs(1);
+
+tokio::task_local! {
+    /// The meter of the running action. Any call of a platform may wait, and few take a meter.
+    static RUNNING: SharedMeter;
+}
+
+/// Runs an action, and tells its meter of each [`name_wait`] in it.
+pub async fn show_waits<T>(meter: SharedMeter, action: impl Future<Output = T>) -> T {
+    RUNNING.scope(meter, action).await
+}
+
+/// Names what the running action waits for, unless the wait is short.
+pub async fn name_wait<T>(what: String, wait: impl Future<Output = T>) -> T {
+    let mut wait = pin!(wait);
+    if let Ok(result) = tokio::time::timeout(SHORT_WAIT, &mut wait).await {
+        return result;
+    }
+    // Commands that run no action have no meter.
+    let _ = RUNNING.try_with(|meter| meter.waiting(&what));
+    wait.await
+}

@@ -15,6 +15,7 @@ use super::client::{Cluster, call, change, ignore_missing};
 use super::labels::is_ours;
 use super::wait::{POLL_INTERVAL, wait_until};
 use baoctl_core::journal::Armed;
+use baoctl_core::model::name_wait;
 use baoctl_platform::{Result, bail, ensure, refused};
 
 /// Time for an object to go after it was deleted.
@@ -113,6 +114,7 @@ impl Cluster {
     /// Waits until an object is gone. Returns false if it still exists after `limit`.
     pub(crate) async fn await_gone<K: Object>(&self, name: &str, limit: Duration) -> Result<bool> {
         let is_gone = || async { Ok(self.find::<K>(name).await?.is_none()) };
-        wait_until(limit, POLL_INTERVAL, is_gone).await
+        let what = format!("{} {name} to be removed", K::kind(&()));
+        name_wait(what, wait_until(limit, POLL_INTERVAL, is_gone)).await
     }
 }

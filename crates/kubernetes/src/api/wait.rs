@@ -6,8 +6,8 @@ use tokio::time::{Instant, sleep};
 
 use baoctl_platform::Result;
 
-/// The pause between two reads of a temporary object.
-pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The pause between two reads of an object.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The awaited value, or the state that was found instead.
 pub(crate) type Observed<T, S = String> = std::result::Result<T, S>;

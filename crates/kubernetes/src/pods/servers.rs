@@ -19,10 +19,11 @@ use super::status::{self, instance_of, never_ran, unreported_instance};
 use crate::api::client::{change, ignore_status};
 use crate::api::exec::Shell;
 use crate::api::objects::with_uid;
-use crate::api::wait::{tolerate_transient, wait_for, wait_until};
+use crate::api::wait::{POLL_INTERVAL, tolerate_transient, wait_for, wait_until};
 use crate::{KubernetesPlatform, volume};
 use baoctl_bao::Node;
 use baoctl_core::journal::Armed;
+use baoctl_core::model::name_wait;
 use baoctl_platform::{Error, Instance, Result, Servers, ensure};
 
 /// Time for a pod to go: its grace period and some.
@@ -35,7 +36,7 @@ const OBSERVE_TIMEOUT: Duration = Duration::from_mins(1);
 /// long.
 const KILL_TIMEOUT: Duration = Duration::from_secs(4);
 const END_SERVER: &str = include_str!("end_server.sh");
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
 /// Grace period in seconds. The server is sealed or no longer needed, and clients wait.
 ///
 /// It is not 0: the API forgets such a pod at once, and its server may still run.
@@ -232,7 +233,8 @@ impl KubernetesPlatform {
                 gone => gone.map(|_| Ok(())),
             }
         };
-        match wait_for(DELETE_TIMEOUT, POLL_INTERVAL, observe).await? {
+        let gone = wait_for(DELETE_TIMEOUT, POLL_INTERVAL, observe);
+        match name_wait(format!("{name} to stop"), gone).await? {
             Ok(()) => Ok(()),
             Err(Some(error)) => Err(error),
             Err(None) => {
@@ -302,7 +304,8 @@ impl KubernetesPlatform {
             })
         };
         let observe = || async { tolerate_transient(observe().await) };
-        let Err(last) = wait_for(START_TIMEOUT, POLL_INTERVAL, observe).await? else {
+        let answer = wait_for(START_TIMEOUT, POLL_INTERVAL, observe);
+        let Err(last) = name_wait(format!("{member} to start"), answer).await? else {
             return Ok(());
         };
         let timeout = START_TIMEOUT.as_secs();

@@ -22,7 +22,7 @@ use crate::api::objects::Payload;
 use crate::api::wait::{POLL_INTERVAL, wait_until};
 use crate::pods::members::wanted_replicas;
 use baoctl_core::journal::Armed;
-use baoctl_core::model::Finding;
+use baoctl_core::model::{Finding, name_wait};
 use baoctl_platform::{Error, Result, bail, refused};
 
 const OBJECTS: &str = include_str!("../../../../docs/guard.yaml");
@@ -47,7 +47,8 @@ impl KubernetesPlatform {
         } else {
             Duration::ZERO
         };
-        if wait_until(limit, POLL_INTERVAL, || self.is_guarded()).await? {
+        let guarded = wait_until(limit, POLL_INTERVAL, || self.is_guarded());
+        if name_wait("the API server to load the guard".to_owned(), guarded).await? {
             return Ok(());
         } else if is_applied {
             bail!("the API server does not enforce the policy {POLICY}");

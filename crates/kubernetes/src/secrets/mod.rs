@@ -18,6 +18,7 @@ use crate::api::client::{Cluster, call, change};
 use crate::api::labels::{MANAGED_BY, OURS, is_ours, labels};
 use crate::api::objects::with_uid;
 use baoctl_core::journal::Armed;
+use baoctl_core::model::name_wait;
 use baoctl_platform::{Result, SecretData, SecretName, Secrets, Servers, UNSEAL_KEY, bail, ensure};
 
 /// An annotation whose change makes the kubelet update a pod's mounted Secrets at once.
@@ -35,7 +36,8 @@ impl Secrets for KubernetesPlatform {
             self.secrets.refresh_mounts(&self.members()).await;
             let key = data.get(UNSEAL_KEY).map(ExposeSecret::expose_secret);
             if key.is_some_and(str::is_empty) {
-                self.await_key_removed_from_mounts().await?;
+                let what = "the kubelet to take the unseal key out of the mounted files";
+                name_wait(what.to_owned(), self.await_key_removed_from_mounts()).await?;
             }
         }
         Ok(())

@@ -18,6 +18,7 @@ use crate::api::objects::DELETE_TIMEOUT;
 use crate::api::wait::Observed;
 use crate::pods::status::{START_TIMEOUT, await_pod, check_start};
 use baoctl_core::journal::Armed;
+use baoctl_core::model::name_wait;
 use baoctl_platform::{Error, Result, SourceDirectory, bail, refused};
 
 /// Programs that the scripts need beside a POSIX shell.
@@ -429,7 +430,8 @@ impl VolumeAccess {
             let state = check_start(&pod)?;
             helper_pod::container_with(&pod, pvc).ok_or(state)
         };
-        let started = await_pod(&self.cluster, name, START_TIMEOUT, observe).await?;
+        let started = await_pod(&self.cluster, name, START_TIMEOUT, observe);
+        let started = name_wait(format!("helper pod {name} to start"), started).await?;
         Ok(started.map_err(|fault| fault.to_string()))
     }
 
