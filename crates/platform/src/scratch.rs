@@ -16,6 +16,9 @@ use baoctl_storage::barrier::offline::EntryEdits;
 use baoctl_storage::snapshot::RAFT_TLS;
 use baoctl_storage::{StoreVoter, write_edited_store};
 
+/// The log line of a server with the complete snapshot. It then sleeps 5 s before it seals itself.
+pub const RESTORED_LINE: &str = "restored user snapshot";
+
 /// The result of a trial of the members as the switch will make them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TriedTarget {
@@ -75,13 +78,20 @@ pub struct ScratchOptions<'a> {
 }
 
 impl<'a> ScratchOptions<'a> {
-    /// Returns a server with the set-up and the seal of a member after a change.
-    pub fn after(change: &'a ServerChange, snapshot: &'a Path) -> Self {
+    /// Returns a server with this data.
+    pub fn on(store: ScratchStore<'a>) -> Self {
         Self {
-            store: Some(ScratchStore::of(snapshot)),
+            store: Some(store),
+            ..Self::default()
+        }
+    }
+
+    /// Returns a server with the set-up and the seal of a member after a change.
+    pub fn after(change: &'a ServerChange, store: ScratchStore<'a>) -> Self {
+        Self {
             change: Some(change),
             needs_seal: true,
-            ..Self::default()
+            ..Self::on(store)
         }
     }
 }
@@ -133,9 +143,9 @@ pub trait ScratchServer: Send + Sync {
     }
     /// Ends the sleep of that server after a restore by a restart, where one keeps its data.
     ///
-    /// Elsewhere the server seals itself 5 s later.
-    async fn wake_scratch(&self, _: &Armed) -> Result<()> {
-        Ok(())
+    /// Returns false if it leaves the server to seal itself.
+    async fn wake_scratch(&self, _: &Armed) -> Result<bool> {
+        Ok(false)
     }
     /// Removes the scratch server with its data.
     async fn discard_scratch(&self, armed: &Armed) -> Result<()>;

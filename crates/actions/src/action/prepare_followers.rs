@@ -53,9 +53,9 @@ impl Action for PrepareFollowers {
                 nodes.insert(member, node);
             }
         }
-        for member in nodes.keys() {
-            check_no_raft_files(ctx, member).await?;
-        }
+        // That ends the helper pods, so a failure cancels no other.
+        let inspected = join_all(nodes.keys().map(|it| check_no_raft_files(ctx, it))).await;
+        inspected.into_iter().collect::<Result<()>>()?;
         let mut evidence = evidence(&FollowerNodes { nodes });
         // The least has the least of an image's pull. Beside another release, followers start
         // before the outage.

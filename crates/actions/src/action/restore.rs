@@ -11,9 +11,7 @@ use std::sync::OnceLock;
 use tokio::time::Instant;
 
 use super::prelude::*;
-use super::support::cluster::{
-    RESTORED_LINE, await_status, reset_cluster, start_members, voter_processes,
-};
+use super::support::cluster::{await_status, reset_cluster, start_members, voter_processes};
 use super::support::parity::exact::check_converted_snapshot;
 use super::support::release::check_automation_is_suspended;
 use super::support::run_files::{SealedCopyFiles, hash_run_file};
@@ -21,6 +19,7 @@ use super::support::sealed_copy::ensure_sealed_copy;
 use super::support::served_store::check_store_has_not_served;
 use super::support::source::check_copy_is_newest;
 use baoctl_bao::SealStatus;
+use baoctl_platform::scratch::RESTORED_LINE;
 
 /// See [`super::ActionSpec::Restore`].
 pub struct Restore {

@@ -10,6 +10,36 @@ use super::support::trial::{
 /// See [`super::ActionSpec::TrialRestore`].
 pub struct TrialRestore;
 
+/// Describes the calls to the scratch node.
+fn describe_scratch_calls(ctx: &Context) -> Vec<String> {
+    let make_token = "PUT sys/generate-root/attempt, sys/generate-root/update, for a root token \
+                      that the node takes with it";
+    let decrypt = "GET sys/raw/core/root-key, and decrypt every entry with it";
+    let save = "GET sys/storage/raft/snapshot, for its core/raft/tls";
+    let calls: &[&str] = match ctx.auto_seal() {
+        Some(_) => &[
+            "start on a store of it with the seal, and wait until it unseals itself",
+            "GET auth/token/lookup-self; only a root token makes the next two calls",
+            decrypt,
+            save,
+        ],
+        None if writes_store(ctx) => &[
+            "start on a store of it with a new Raft TLS keyring, PUT sys/unseal with the old key",
+            make_token,
+            decrypt,
+        ],
+        None => &[
+            "start, PUT sys/init, PUT sys/unseal",
+            "POST sys/storage/raft/snapshot-force, then PUT sys/unseal with the old key",
+            make_token,
+            decrypt,
+            save,
+        ],
+    };
+    let calls = calls.iter().chain(&["remove"]);
+    calls.map(|call| format!("scratch: {call}")).collect()
+}
+
 #[async_trait]
 impl Action for TrialRestore {
     fn title(&self, ctx: &Context) -> String {
@@ -26,32 +56,15 @@ impl Action for TrialRestore {
         let path = ctx.file("trial-inert.snap");
         let path = path.display();
         let mut calls = calls![
-            "make {path} of the copy, with empty mounts, and without audit devices and leases",
-            "scratch: start, PUT sys/init, PUT sys/unseal",
-            "scratch: POST sys/storage/raft/snapshot-force, then PUT sys/unseal with the old key",
-            "scratch: PUT sys/generate-root/attempt, sys/generate-root/update, for a root token \
-             that the node takes with it",
-            "scratch: GET sys/raw/core/root-key, and decrypt every entry with it",
-            "scratch: GET sys/storage/raft/snapshot, for its core/raft/tls",
-            "scratch: remove",
+            "make {path} of the copy, with empty mounts, and without audit devices and leases"
         ];
+        calls.extend(describe_scratch_calls(ctx));
         if ctx.origin() == DataOrigin::Snapshot {
             let file = ctx.file(MADE_TOKEN);
             calls.push(format!(
                 "unless your token fits the snapshot: keep the new one in {}",
                 file.display()
             ));
-        }
-        if ctx.auto_seal().is_some() {
-            calls.splice(1..4, calls![
-                "scratch: start on a store of it with the seal, and wait until it unseals itself",
-                "scratch: GET auth/token/lookup-self; only a root token makes the next two calls",
-            ]);
-        } else if writes_store(ctx) {
-            calls.remove(5);
-            calls.splice(1..3, calls![
-                "scratch: start on a store of it with a new Raft TLS keyring, PUT sys/unseal with the old key",
-            ]);
         }
         if ctx.platform.has_network() && !waits_for_open_ports(ctx) {
             calls.push(TRIAL_CALLS.to_owned());

@@ -8,8 +8,7 @@ use super::support::closed_services::{
     describe_closing, describe_opening, keep_clients_out, open_services,
 };
 use super::support::cluster::{
-    await_cluster_id, await_status, outage_end_mark, start_and_unseal, unseal_first_and_followers,
-    voter_processes,
+    await_cluster_id, await_status, outage_end_mark, start_and_unseal, voter_processes,
 };
 use super::support::keys::{check_old_key_is_stashed, current_keys};
 use super::support::release::start_dependents;
@@ -205,7 +204,7 @@ impl Unseal {
             keep_clients_out(ctx, armed).await;
         }
         let keys = current_keys(ctx).await?;
-        unseal_first_and_followers(ctx, &self.needed_members(ctx), &keys, armed).await?;
+        start_and_unseal(ctx, &self.needed_members(ctx), &keys, armed).await?;
         if self.starts_temporary_cluster() {
             let leader = ctx.await_active_member().await?;
             ctx.node(&leader)?
@@ -238,7 +237,7 @@ impl Unseal {
         if restored.sealed.len() > 1 {
             unseal_voters(ctx, &present, &keys, armed, serve).await?;
         } else {
-            unseal_first_and_followers(ctx, &present, &keys, armed).await?;
+            start_and_unseal(ctx, &present, &keys, armed).await?;
             serve.await?;
         }
         for member in &present {
@@ -263,7 +262,7 @@ impl Unseal {
         let keys = current_keys(ctx).await?;
         let needed = self.needed_members(ctx);
         let end = outage_end_mark(ctx, &needed, None).await?;
-        unseal_first_and_followers(ctx, &needed, &keys, armed).await?;
+        start_and_unseal(ctx, &needed, &keys, armed).await?;
         let leader = ctx.await_active_member().await?;
         // It must accept a token from this run's `init` or from the operator.
         let keys = current_keys(ctx).await?;

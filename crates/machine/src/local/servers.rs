@@ -2,9 +2,11 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use async_trait::async_trait;
 use duplicate::duplicate_item;
+use tokio::time::{Instant, sleep};
 
 use super::config::{self, RaftMember};
 use super::layout::{NodeFiles, SCRATCH};
@@ -17,11 +19,16 @@ use crate::host::HostPlatform;
 use baoctl_bao::{HttpNode, Keys, Node};
 use baoctl_core::files;
 use baoctl_core::journal::Armed;
-use baoctl_core::model::SilentMeter;
+use baoctl_core::model::{SilentMeter, name_wait};
 use baoctl_platform::config::change_seals;
-use baoctl_platform::scratch::ScratchStore;
+use baoctl_platform::scratch::{RESTORED_LINE, ScratchStore};
 use baoctl_platform::{Instance, Result, ScratchOptions, ScratchServer, Servers, StartedScratch};
 use baoctl_storage::barrier::offline::{EntryEdits, StoredCopy};
+
+/// Time for the scratch server to log a restore. A slower one is left to seal itself.
+const RESTORE_LIMIT: Duration = Duration::from_secs(5);
+/// Lines at the end of its log that cover a restore.
+const RESTORE_LINES: usize = 200;
 
 #[duplicate_item(AnyMachine; [LocalPlatform]; [HostPlatform])]
 #[async_trait]
@@ -62,11 +69,11 @@ impl Servers for AnyMachine {
     }
 
     async fn stop_server(&self, member: &str, _armed: &Armed) -> Result<()> {
-        self.service(member)?.stop().await
+        name_wait(format!("{member} to stop"), self.service(member)?.stop()).await
     }
 
     async fn restart_server(&self, member: &str, _: &Armed) -> Result<()> {
-        self.restart(member).await
+        name_wait(format!("{member} to restart"), self.restart(member)).await
     }
 
     async fn stop_and_move_raft_aside(
@@ -112,10 +119,18 @@ impl ScratchServer for LocalPlatform {
         self.log_tail(SCRATCH, lines).await
     }
 
-    async fn wake_scratch(&self, _: &Armed) -> Result<()> {
+    async fn wake_scratch(&self, _: &Armed) -> Result<bool> {
+        let end = Instant::now() + RESTORE_LIMIT;
+        let has_data = |log: Vec<String>| log.iter().any(|it| it.contains(RESTORED_LINE));
+        while !has_data(self.scratch_log(RESTORE_LINES).await?) {
+            if Instant::now() >= end {
+                return Ok(false);
+            }
+            sleep(Duration::from_millis(50)).await;
+        }
         self.kill_now(SCRATCH).await?;
         let seal = self.topology().seal.clone();
-        start_own_scratch(self, None, &seal).await.map(drop)
+        start_own_scratch(self, None, &seal).await.map(|_| true)
     }
 
     async fn discard_scratch(&self, _: &Armed) -> Result<()> {

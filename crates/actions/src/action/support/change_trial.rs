@@ -3,8 +3,9 @@
 use super::rolling::open_server;
 use super::run_files::STORE_SNAPSHOT;
 use super::scratch_node::await_scratch_leader;
-use super::trial::{TrialData, check_cluster_id, convert_copy, remove_scratch};
+use super::trial::{TrialData, check_cluster_id, convert_copy, make_raft_tls, remove_scratch};
 use crate::action::prelude::*;
+use baoctl_platform::scratch::ScratchStore;
 use baoctl_platform::{ScratchOptions, ServerChange, StartedScratch};
 use baoctl_storage::EntryFilter;
 
@@ -16,7 +17,12 @@ pub async fn start_on_copy(
     armed: &Armed,
 ) -> Result<StartedScratch> {
     let (copy, change) = (ctx.file(STORE_SNAPSHOT), &ctx.name_image(change));
-    let mut options = ScratchOptions::after(change, &copy);
+    let raft_tls = make_raft_tls(ctx, &copy).await?;
+    let store = ScratchStore {
+        snapshot: &copy,
+        raft_tls: raft_tls.as_deref(),
+    };
+    let mut options = ScratchOptions::after(change, store);
     options.needs_seal = needs_seal;
     Ok(ctx.platform.start_scratch(options, armed).await?)
 }

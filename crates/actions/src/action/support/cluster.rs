@@ -9,6 +9,7 @@ use super::auto_unseal::await_own_unseal;
 use crate::action::prelude::*;
 use baoctl_bao::{Health, Node, SealStatus, Tunnel};
 use baoctl_checks::context::own_lock::remove_own_lock;
+use baoctl_core::model::name_wait;
 
 /// Time for a member to find its leader, or to take its shares.
 const JOIN_LIMIT: Duration = Duration::from_mins(2);
@@ -16,8 +17,6 @@ const JOIN_LIMIT: Duration = Duration::from_mins(2);
 pub(super) const CLEAR_LIMIT: Duration = Duration::from_secs(90);
 /// Time after which a standby that redirects has a leader.
 pub(crate) const ELECTION_LIMIT: Duration = Duration::from_secs(15);
-/// The log line of a server with the complete snapshot. It then sleeps 5 s before it seals itself.
-pub(crate) const RESTORED_LINE: &str = "restored user snapshot";
 /// Attempts to unseal a node that answers with a server error.
 const UNSEAL_ATTEMPTS: u32 = 10;
 
@@ -39,6 +38,7 @@ pub async fn await_status(
         let seen = match (status.initialized, status.sealed) {
             (false, _) => "not initialized".to_owned(),
             (true, false) => "unsealed".to_owned(),
+            (true, true) if status.progress == 0 => "sealed".to_owned(),
             (true, true) => format!("sealed, {} of {} shares taken", status.progress, status.t),
         };
         Ok(Readiness::ready_if(wanted(&status), status, seen))
@@ -161,7 +161,10 @@ pub async fn start_members(ctx: &Context, members: &[String], armed: &Armed) -> 
     Ok(())
 }
 
-/// Starts and unseals the members that are down or sealed, for example after a reboot.
+/// Starts and unseals the members that are down or sealed: one first, the others side by side.
+///
+/// A new member takes 3 s: it answers its leader at its next `retry_join`, and looks for the data a
+/// second later. Autopilot promotes at once only in the first 10 s of a leader.
 pub async fn start_and_unseal(
     ctx: &Context,
     members: &[String],
@@ -176,34 +179,24 @@ pub async fn start_and_unseal(
     }
     // A member with data of the cluster is unsealed without a leader. A new one finds its leader
     // only when a majority is unsealed.
-    for member in joined.into_iter().chain(new) {
+    let mut ordered = joined.into_iter().chain(new);
+    let unseal = async |member: &String| {
         let (node, what) = (ctx.node(member)?, format!("{member} to find its leader"));
         await_status(ctx, node.as_ref(), &what, JOIN_LIMIT, |it| it.initialized).await?;
         unseal_node(ctx, node.as_ref(), keys, armed).await?;
+        Ok::<_, Error>(node)
+    };
+    if let Some(first) = ordered.next() {
+        unseal(first).await?;
     }
-    Ok(())
-}
-
-/// Starts and unseals the first of these members, and then the others side by side.
-///
-/// A new member takes 3 s: it answers its leader at its next `retry_join`, and looks for the data a
-/// second later. Autopilot promotes at once only in the first 10 s of a leader.
-pub async fn unseal_first_and_followers(
-    ctx: &Context,
-    members: &[String],
-    keys: &Keys,
-    armed: &Armed,
-) -> Result<()> {
-    let (first, followers) = members.split_at(members.len().min(1));
-    start_and_unseal(ctx, first, keys, armed).await?;
-    let unseal = async |follower: &String| {
-        start_and_unseal(ctx, std::slice::from_ref(follower), keys, armed).await?;
-        report_to_leader(ctx.node(follower)?.as_ref()).await;
+    let follow = async |member: &String| {
+        let what = format!("{member} to join, and to get the data");
+        report_to_leader(name_wait(what, unseal(member)).await?.as_ref()).await;
         Ok(())
     };
     // A failure cancels no other unseal: the next try could unseal that member twice.
-    let unsealed = join_all(followers.iter().map(unseal)).await;
-    unsealed.into_iter().collect()
+    let others: Vec<_> = ordered.map(follow).collect();
+    join_all(others).await.into_iter().collect()
 }
 
 /// Makes an unsealed follower report to its leader at once, and not after 2.5 s.

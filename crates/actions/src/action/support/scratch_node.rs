@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::cluster::{RESTORED_LINE, await_status, unseal_node};
+use super::cluster::{await_status, unseal_node};
 use super::lead_failure::{LOG_LINES, LeadWatch, find_failure_to_lead};
 use super::stopwatch::Stopwatch;
 use crate::action::prelude::*;
@@ -38,37 +38,17 @@ pub async fn restore_with_shares(
         .await?;
     let what = "the scratch node to seal itself after the restore";
     meter.waiting(what);
-    let await_seal = || await_status(ctx, node, what, Duration::from_mins(2), |it| it.sealed);
-    let sleeps = tokio::select! {
-        biased;
-        sealed = await_seal() => sealed.map(|_| false)?,
-        () = await_restored_line(ctx) => true,
-    };
+    let was_restarted = ctx.platform.wake_scratch(armed).await?;
+    await_status(ctx, node, what, Duration::from_mins(2), |it| it.sealed).await?;
     timings.restore = watch.lap();
-    if sleeps {
-        timings.restore += SLEEP;
-        ctx.platform.wake_scratch(armed).await?;
-        await_seal().await?;
-        watch.lap();
+    if was_restarted {
+        timings.restore += SLEEP - timings.start;
     }
     let unsealed = unseal_node(ctx, node, &ctx.find_source_keys().await?, armed).await;
     unsealed.map_err(|it| explain_wrong_key(ctx, it))?;
     await_scratch_leader(ctx, node).await?;
     timings.reopen = watch.lap();
     Ok(started)
-}
-
-/// Waits until the scratch node logs that it has the data. Without a log, it never ends.
-async fn await_restored_line(ctx: &Context) {
-    let has_line = |log: Vec<String>| log.iter().any(|it| it.contains(RESTORED_LINE));
-    while !ctx
-        .platform
-        .scratch_log(LOG_LINES)
-        .await
-        .is_ok_and(has_line)
-    {
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
 }
 
 /// Replaces the server's words on its cipher by what they mean for the operator.
@@ -91,14 +71,17 @@ pub async fn start_on_store(
     timings: &mut Timings,
     armed: &Armed,
 ) -> Result<Arc<dyn Node>> {
-    lead_on_store(ctx, ScratchStore::of(snapshot), true, timings, armed).await
+    let options = ScratchOptions {
+        is_plain: true,
+        ..ScratchOptions::on(ScratchStore::of(snapshot))
+    };
+    lead_on_store(ctx, options, timings, armed).await
 }
 
-/// Starts a scratch node on a store, and waits until it leads. See [`ScratchOptions::is_plain`].
+/// Starts a scratch node on a store, with the run's version and seal, and waits until it leads.
 pub async fn lead_on_store(
     ctx: &Context,
-    store: ScratchStore<'_>,
-    is_plain: bool,
+    options: ScratchOptions<'_>,
     timings: &mut Timings,
     armed: &Armed,
 ) -> Result<Arc<dyn Node>> {
@@ -107,12 +90,10 @@ pub async fn lead_on_store(
         ctx.auto_seal(),
     );
     let options = ScratchOptions {
-        store: Some(store),
-        is_plain,
         version: version.as_deref(),
-        change: None,
         needs_seal: seal.is_some(),
         is_remote: seal.as_ref().is_some_and(AutoSeal::is_remote),
+        ..options
     };
     let mut watch = Stopwatch::start();
     let start = async {

@@ -21,7 +21,7 @@ use crate::action::prelude::*;
 use baoctl_bao::Node;
 use baoctl_checks::check::open_keyring_of;
 use baoctl_core::files::remove_file;
-use baoctl_platform::scratch::ScratchStore;
+use baoctl_platform::scratch::{ScratchOptions, ScratchStore};
 use baoctl_storage::barrier::contents::SnapshotContents;
 use baoctl_storage::barrier::offline::StoredCopy;
 use baoctl_storage::{DataSource, EntryFilter, SnapshotReader, SourceState};
@@ -274,7 +274,7 @@ async fn open_with_shares(
             raft_tls: Some(&raft_tls),
         };
         let mut measured = *timings;
-        match lead_on_store(ctx, store, false, &mut measured, armed).await {
+        match lead_on_store(ctx, ScratchOptions::on(store), &mut measured, armed).await {
             Ok(node) => {
                 *timings = measured;
                 timings.reopen = measured.lead + ELECTION_TIMEOUT;
@@ -288,7 +288,7 @@ async fn open_with_shares(
 }
 
 /// Makes a Raft TLS keyring for a copy; `None` if baoctl does not open that with the shares.
-async fn make_raft_tls(ctx: &Context, copy: &Path) -> Result<RaftTls> {
+pub async fn make_raft_tls(ctx: &Context, copy: &Path) -> Result<RaftTls> {
     let (copy, keys) = (copy.to_owned(), ctx.find_source_keys().await?);
     let barrier = blocking(move || open_keyring_of(&copy, &keys)).await?;
     Ok(barrier

@@ -102,7 +102,7 @@ pub async fn await_applied_index(ctx: &Context, node: &dyn Node, index: u64) -> 
         Ok(Readiness::ready_if(applied >= index, (), seen))
     };
     let what = format!("{} to have all entries", node.name());
-    let (limit, pause) = (Duration::from_mins(1), Duration::from_millis(200));
+    let (limit, pause) = (Duration::from_mins(1), Duration::from_millis(25));
     ctx.wait_for(&what, limit, pause, observe).await
 }
 
