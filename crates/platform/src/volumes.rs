@@ -1,6 +1,5 @@
 //! The members' data volumes.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -204,11 +203,7 @@ pub trait Volumes: Send + Sync {
     ///
     /// This includes files that no server wrote; the digest of one that grows meanwhile means
     /// nothing.
-    async fn volume_files(
-        &self,
-        member: &str,
-        meter: &dyn Meter,
-    ) -> Result<BTreeMap<String, Digest>>;
+    async fn volume_files(&self, member: &str, meter: &dyn Meter) -> Result<DigestList>;
     /// Removes files by path, and the directories that this leaves empty. The server may run on
     /// Raft.
     async fn remove_volume_files(

@@ -56,6 +56,14 @@ impl DigestList {
         }
     }
 
+    /// Iterates over the keys with their digests.
+    pub fn entries(&self) -> impl Iterator<Item = (String, Digest)> {
+        (0..self.len()).filter_map(|index| {
+            let mut key = String::new();
+            self.at(index, &mut key).map(|digest| (key, digest))
+        })
+    }
+
     /// Writes the text form and returns its SHA-256 in hex.
     pub fn write_to(&self, out: impl Write) -> io::Result<String> {
         let mut lines = DigestWriter::new(out);

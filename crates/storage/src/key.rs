@@ -103,6 +103,11 @@ pub fn parent_directories(paths: &[String]) -> BTreeSet<&str> {
     directories
 }
 
+/// Returns the path of a file as text. Paths that are not UTF-8 are escaped, and so stay distinct.
+pub fn name_file(path: &[u8]) -> String {
+    str::from_utf8(path).map_or_else(|_| path.escape_ascii().to_string(), str::to_owned)
+}
+
 /// Splits a key into its directory and its last segment.
 ///
 /// The directory has a trailing slash, and is empty at the top.

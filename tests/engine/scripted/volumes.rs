@@ -1,6 +1,6 @@
 //! The volumes of the simulated platform.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use baoctl_core::journal::Armed;
 use baoctl_core::model::{Meter, StorageKind};
 use baoctl_platform::{Error, Result, Servers, StagedData, Volume, Volumes};
-use baoctl_storage::{Digest, DigestList, SavedStore, SourceState, StoreVoter, save_store};
+use baoctl_storage::{DigestList, SavedStore, SourceState, StoreVoter, save_store};
 
 use super::data_dir;
 use super::platform::ScriptedPlatform;
@@ -346,9 +346,13 @@ impl Volumes for ScriptedPlatform {
         .await
     }
 
-    async fn volume_files(&self, member: &str, _: &dyn Meter) -> Result<BTreeMap<String, Digest>> {
+    async fn volume_files(&self, member: &str, _: &dyn Meter) -> Result<DigestList> {
         assert_eq!(member, MEMBERS[0]);
-        self.read(|world| data_dir::digests(&world.data)).await
+        let mut list = DigestList::default();
+        for (path, digest) in self.read(|world| data_dir::digests(&world.data)).await? {
+            list.push(&path, digest)?;
+        }
+        Ok(list)
     }
 
     async fn remove_volume_files(&self, _: &str, paths: &[String], _: &Armed) -> Result<()> {

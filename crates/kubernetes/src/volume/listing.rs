@@ -3,11 +3,9 @@
 //! Programs differ in how they print a name with a line feed or a backslash in it. So the script
 //! prints each name before they do, and each way of printing it is recognised for certain.
 
-use std::collections::BTreeMap;
-
 use crate::api::exec::ScriptExit;
 use baoctl_platform::{Error, Result, bail, ensure, is_pebbledb_file, refused};
-use baoctl_storage::key::{TEMP_SUFFIX, path_to_key, split};
+use baoctl_storage::key::{TEMP_SUFFIX, name_file, path_to_key, split};
 use baoctl_storage::{DataFileProblem, Digest, DigestList, SourceState, StorageError};
 
 /// The lock of a running server.
@@ -66,10 +64,10 @@ pub(crate) fn parse_manifest(out: &[u8], phase: SourceState, exit: &ScriptExit) 
 ///
 /// A file that changes meanwhile counts as empty if no server gives such a name: a log grows all
 /// the time.
-pub(crate) fn parse_files(out: &[u8], exit: &ScriptExit) -> Result<BTreeMap<String, Digest>> {
-    let mut files = BTreeMap::new();
+pub(crate) fn parse_files(out: &[u8], exit: &ScriptExit) -> Result<DigestList> {
+    let mut files = DigestList::default();
     let codes = parse(out, &mut |path, digest| {
-        let path = String::from_utf8_lossy(path).into_owned();
+        let path = name_file(path);
         let (_, name) = split(&path);
         let digest = match digest {
             Some(digest) => digest,
@@ -80,11 +78,11 @@ pub(crate) fn parse_files(out: &[u8], exit: &ScriptExit) -> Result<BTreeMap<Stri
             }
             None => Digest::of(b""),
         };
-        files.insert(path, digest);
-        Ok(())
+        Ok(files.push(&path, digest)?)
     })?;
     check_errors(exit)?;
     ensure!(codes == [0, 0, 0], "{}", incomplete(exit));
+    files.sort()?;
     Ok(files)
 }
 
@@ -257,7 +255,7 @@ mod tests {
         };
         for name in ["audit.log", "2026-11-28.log", "logs/openbao.1"] {
             let found = listed(name).unwrap();
-            assert_eq!(found, BTreeMap::from([(name.to_owned(), Digest::of(b""))]));
+            assert_eq!((found.len(), found.get(name)), (1, Some(Digest::of(b""))));
         }
         for name in ["000002.log", "pebbledb/CURRENT", "core/_keyring"] {
             let said = listed(name).unwrap_err().to_string();

@@ -15,7 +15,6 @@ mod stores;
 pub mod tar_stream;
 pub(super) mod written_store;
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -36,7 +35,7 @@ use baoctl_platform::external::{RowCount, StorageTask};
 use baoctl_platform::migration::{MigrationLog, PARALLEL};
 use baoctl_platform::{Result, Servers, StagedData, Volume, Volumes, bail, refused};
 use baoctl_storage::key::parent_directories;
-use baoctl_storage::{Digest, DigestList, SavedStore, SourceState, StoreVoter};
+use baoctl_storage::{DigestList, SavedStore, SourceState, StoreVoter};
 
 const OBSERVE: &str = include_str!("scripts/observe.sh");
 /// Lists the files of file storage.
@@ -300,15 +299,11 @@ impl Volumes for KubernetesPlatform {
         self.volumes.remove_helper(member).await
     }
 
-    async fn volume_files(
-        &self,
-        member: &str,
-        meter: &dyn Meter,
-    ) -> Result<BTreeMap<String, Digest>> {
+    async fn volume_files(&self, member: &str, meter: &dyn Meter) -> Result<DigestList> {
         self.layout.ordinal(member)?;
         let hash = async {
             let Some(data) = self.volumes.open_source(member).await? else {
-                return Ok(BTreeMap::new());
+                return Ok(DigestList::default());
             };
             let (out, exit) = list_files(&data, FILES, meter).await?;
             listing::parse_files(&out, &exit)

@@ -1,6 +1,5 @@
 //! The files of a data directory: listed, hashed, archived and removed.
 
-use std::collections::BTreeMap;
 use std::fs::{self, DirEntry};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,7 +10,7 @@ use baoctl_core::files::{self, PrivateFile, file_error};
 use baoctl_core::model::{Meter, Unit};
 use baoctl_platform::{Error, Result, bail};
 use baoctl_storage::data_dir::is_raft_directory;
-use baoctl_storage::key::{key_to_path, parent_directories};
+use baoctl_storage::key::{key_to_path, name_file, parent_directories};
 use baoctl_storage::{
     DataFileProblem, DataSource, Digest, DigestList, ReadOptions, SourceState, StorageError,
 };
@@ -71,14 +70,15 @@ pub(super) fn archive(data: &Path, to: &Path, relay: &Relay) -> Result<()> {
 }
 
 /// Returns the digest of every file that does not belong to Raft; none without a directory.
-pub(super) fn digests(data: &Path, relay: &Relay) -> Result<BTreeMap<String, Digest>> {
-    let mut found = BTreeMap::new();
+pub(super) fn digests(data: &Path, relay: &Relay) -> Result<DigestList> {
+    let mut found = DigestList::default();
     if data.exists() {
         read_files(data, relay, &mut |path, bytes| {
-            found.insert(path.to_string_lossy().into_owned(), Digest::of(bytes));
-            Ok(())
+            let path = name_file(path.as_os_str().as_encoded_bytes());
+            Ok(found.push(&path, Digest::of(bytes))?)
         })?;
     }
+    found.sort()?;
     Ok(found)
 }
 
@@ -192,7 +192,10 @@ pub(super) fn is_missing(error: &io::Error) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+    use std::ffi::OsStr;
     use std::io::Read;
+    use std::os::unix::ffi::OsStrExt;
 
     use super::*;
     use crate::local::relay::test_relay;
@@ -254,17 +257,19 @@ mod tests {
         write_entry(&data, "core/keyring", "one");
         write_entry(&data, "core/hsm/barrier", "two");
         write_entry(&data, "logical/a/b", "three");
-        fs::write(data.join("logical/notes.txt"), "mine").unwrap();
+        for name in [&b"logical/notes.txt"[..], b"notes-\xe4", b"notes-\xf6"] {
+            fs::write(data.join(OsStr::from_bytes(name)), "mine").unwrap();
+        }
         fs::write(data.join("vault.db"), "db").unwrap();
         let (relay, _progress) = test_relay();
         let found = digests(&data, &relay).unwrap();
         let (notes, named): (Vec<String>, Vec<String>) =
-            found.into_keys().partition(|path| path.contains("notes"));
-        assert_eq!(notes, ["logical/notes.txt"]);
+            found.keys().partition(|path| path.contains("notes"));
+        assert_eq!(notes, ["logical/notes.txt", r"notes-\xe4", r"notes-\xf6"]);
         remove(&data, &named, &relay).unwrap();
         remove(&data, &named, &relay).unwrap();
         let kept = digests(&data, &relay).unwrap();
-        assert_eq!(kept.into_keys().collect::<Vec<_>>(), notes);
+        assert_eq!(kept.keys().collect::<Vec<_>>(), notes);
         assert!(!data.join("core").exists() && !data.join("logical/a").exists());
         assert!(data.join("vault.db").exists());
     }

@@ -1,6 +1,5 @@
 //! The members' data volumes.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
@@ -21,7 +20,7 @@ use baoctl_core::model::{Meter, SilentMeter};
 use baoctl_platform::external::{ROWS, RowCount, StorageTask};
 use baoctl_platform::pebbledb::{LOCK, PEBBLEDB_LOCK, is_pebbledb_file};
 use baoctl_platform::{Result, StagedData, Volume, Volumes, bail};
-use baoctl_storage::{Digest, DigestList, SavedStore, SourceState, StoreVoter};
+use baoctl_storage::{DigestList, SavedStore, SourceState, StoreVoter};
 
 /// The Raft files in a data directory: the state, and a directory with log and snapshots.
 pub(super) const RAFT: [&str; 2] = ["vault.db", "raft"];
@@ -234,11 +233,7 @@ impl Volumes for AnyMachine {
         Ok(files::remove_directory(&self.files(member)?.migration())?)
     }
 
-    async fn volume_files(
-        &self,
-        member: &str,
-        meter: &dyn Meter,
-    ) -> Result<BTreeMap<String, Digest>> {
+    async fn volume_files(&self, member: &str, meter: &dyn Meter) -> Result<DigestList> {
         let data = self.locate_source(member)?;
         blocking(meter, move |relay| data_dir::digests(&data, relay)).await
     }

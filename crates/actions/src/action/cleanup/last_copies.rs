@@ -11,7 +11,7 @@ use super::last_snapshot::{path_of_latest, read_time_of_latest};
 use super::{MovedFiles, list_moved_files};
 use crate::action::prelude::*;
 use crate::action::support::last_writes::last_export;
-use crate::action::support::run_files::{convert_options, open_run_file};
+use crate::action::support::run_files::{convert_options, count_source, open_run_file};
 use baoctl_bao::Node;
 use baoctl_checks::check::open_keyring_of;
 use baoctl_checks::context::last_copy::{
@@ -87,14 +87,16 @@ async fn read_cluster(ctx: &Context) -> Result<Option<CopyContents>> {
 
 /// Reads the data on the old storage, if it is there. Damage that the shares at hand show is an error.
 async fn read_old_storage(ctx: &Context) -> Result<Option<CopyContents>> {
-    let (first, meter) = (ctx.first()?, ctx.meter.clone());
+    let first = ctx.first()?;
     let volume = ctx.platform.volume(&first).await?;
     if !volume.file_data && !volume.pebbledb_data {
         return Ok(None);
     }
     let (tar, file) = (ctx.file("backup-again.tar"), ctx.file(CLUSTER_SNAPSHOT));
-    ctx.platform.archive_data(&first, &tar, &*meter).await?;
-    let options = convert_options(ctx, SourceState::Live);
+    ctx.platform
+        .archive_data(&first, &tar, &*count_source(ctx))
+        .await?;
+    let (options, meter) = (convert_options(ctx, SourceState::Live), count_source(ctx));
     let keys = ctx.find_source_keys().await.ok();
     blocking(move || -> Result<_> {
         let data = DataSource::Tar(Box::new(open_run_file(&tar)?));

@@ -2,14 +2,14 @@
 //!
 //! Files that are not known to be the source's stay.
 
-use std::collections::BTreeMap;
-
 use indicatif::HumanBytes;
+use itertools::Itertools;
 
 use super::find_service_obstacle;
 use crate::action::prelude::*;
-use crate::action::support::run_files::SealedCopyFiles;
+use crate::action::support::run_files::{SealedCopyFiles, count_source};
 use crate::action::support::source::read_manifest;
+use baoctl_core::model::Unit;
 use baoctl_platform::{PEBBLEDB_LOCK, is_pebbledb_file};
 use baoctl_storage::key::{TEMP_SUFFIX, is_of_clients, key_to_path, path_to_key, split};
 use baoctl_storage::{Digest, DigestList, SourceState};
@@ -24,6 +24,8 @@ pub struct RemoveSourceData;
 const AREAS: [&str; 4] = ["auth/", "logical/", "namespaces/", "sys/"];
 /// Files that a message names.
 const NAMED: usize = 20;
+/// Files that one call removes. The bar moves after each.
+const BATCH: usize = 10_000;
 
 /// The files on the volume, sorted by whether they are known to be the source's.
 #[derive(Debug)]
@@ -34,13 +36,13 @@ struct SourceFiles {
     ///
     /// Files of a Pebble store are known by their names, while the migration lock is beside them:
     /// no server has opened the store since.
-    known: Vec<String>,
+    known: DigestList,
     /// Size of the known files.
     bytes: u64,
     /// This run's migration lock, if it is there.
     lock: Option<String>,
     /// Other files, which are kept.
-    others: Vec<String>,
+    others: DigestList,
     /// Migration locks of the source's store and of its copies, if they cannot be told apart.
     ambiguous: Vec<String>,
     /// True if a server has written to the data directory since the seal. All of it stays then.
@@ -54,48 +56,50 @@ impl SourceFiles {
         // Without the source's own lock, any other is that of a copy.
         let lock = ctx.platform.read_entry(&first, own_lock::KEY).await?;
         let lock = lock.filter(|it| *it == own).map(|it| Digest::of(&it));
-        let meter = ctx.meter.as_ref();
-        let found = ctx.platform.volume_files(&first, meter).await?;
+        let found = ctx
+            .platform
+            .volume_files(&first, &*count_source(ctx))
+            .await?;
         if has_store(ctx)? {
-            return Ok(Self::in_store(found, lock));
+            return Self::in_store(&found, lock);
         }
         let sealed = sealed_manifest(ctx).await?;
         let path = key_to_path(own_lock::KEY)?;
-        let has_lock = lock.is_some_and(|lock| found.get(&path) == Some(&lock));
+        let has_lock = lock.is_some_and(|lock| found.get(&path) == Some(lock));
         let lock = has_lock.then_some(path);
         let is_known = |path: &str, digest: &Digest| {
             let key = path_to_key(path).ok().flatten();
             key.is_some_and(|key| sealed.get(&key) == Some(*digest))
         };
-        let is_later_write = |(path, digest): (&String, &Digest)| {
-            let key = path_to_key(path).ok().flatten();
+        let is_later_write = |(path, digest): (String, Digest)| {
+            let key = path_to_key(&path).ok().flatten();
             let is_entry = |it: String| {
                 AREAS.iter().any(|area| it.starts_with(area))
                     && is_of_clients(&it)
                     && !it.ends_with(TEMP_SUFFIX)
             };
-            !is_known(path, digest) && digest.bytes > 0 && key.is_some_and(is_entry)
+            !is_known(&path, &digest) && digest.bytes > 0 && key.is_some_and(is_entry)
         };
         // Without the keyring and the mounts, nothing could read such entries.
         let has_later_writes =
-            found.contains_key("core/_keyring") && found.iter().any(is_later_write);
+            found.get("core/_keyring").is_some() && found.entries().any(is_later_write);
         let is_known = |path: &str, digest: &Digest| !has_later_writes && is_known(path, digest);
         Ok(Self {
             has_later_writes,
-            ..Self::sort("data directory", found, lock, is_known)
+            ..Self::sort("data directory", &found, lock, is_known)?
         })
     }
 
     /// Sorts the files of a Pebble store.
     ///
     /// Those of the source are in the directory of its lock.
-    fn in_store(found: BTreeMap<String, Digest>, lock: Option<Digest>) -> Self {
+    fn in_store(found: &DigestList, lock: Option<Digest>) -> Result<Self> {
         let depth = |path: &str| path.matches('/').count();
         let is_lock = |path: &str, digest| split(path).1 == PEBBLEDB_LOCK && Some(digest) == lock;
         let locks = found
-            .iter()
-            .filter(|(path, digest)| is_lock(path, **digest));
-        let mut ambiguous: Vec<String> = locks.map(|(path, _)| path.clone()).collect();
+            .entries()
+            .filter(|(path, digest)| is_lock(path, *digest));
+        let mut ambiguous: Vec<String> = locks.map(|(path, _)| path).collect();
         let least = ambiguous.iter().map(|it| depth(it)).min();
         ambiguous.retain(|it| Some(depth(it)) == least);
         let lock = (ambiguous.len() == 1).then(|| ambiguous.remove(0));
@@ -104,31 +108,36 @@ impl SourceFiles {
             let (directory, name) = split(path);
             store.as_deref() == Some(directory) && is_pebbledb_file(name)
         };
-        Self {
+        Ok(Self {
             ambiguous,
-            ..Self::sort("store", found, lock, is_known)
-        }
+            ..Self::sort("store", found, lock, is_known)?
+        })
     }
 
     fn sort(
         kind: &'static str,
-        mut found: BTreeMap<String, Digest>,
+        found: &DigestList,
         lock: Option<String>,
         is_known: impl Fn(&str, &Digest) -> bool,
-    ) -> Self {
-        let lock = lock.filter(|path| found.remove(path).is_some());
-        let (known, others): (BTreeMap<_, _>, BTreeMap<_, _>) = found
-            .into_iter()
-            .partition(|(path, digest)| is_known(path, digest));
-        Self {
+    ) -> Result<Self> {
+        let (mut known, mut others, mut bytes) = (DigestList::default(), DigestList::default(), 0);
+        for (path, digest) in found.entries().filter(|it| Some(&it.0) != lock.as_ref()) {
+            if is_known(&path, &digest) {
+                bytes += digest.bytes;
+                known.push(&path, digest)?;
+            } else {
+                others.push(&path, digest)?;
+            }
+        }
+        Ok(Self {
             kind,
-            bytes: known.values().map(|digest| digest.bytes).sum(),
-            known: known.into_keys().collect(),
+            bytes,
+            known,
             lock,
-            others: others.into_keys().collect(),
+            others,
             ambiguous: Vec::new(),
             has_later_writes: false,
-        }
+        })
     }
 
     fn is_gone(&self) -> bool {
@@ -173,8 +182,8 @@ impl SourceFiles {
 }
 
 /// Joins the first names of a list, and says how many more there are.
-fn name_some(names: &[String]) -> String {
-    let first = names[..names.len().min(NAMED)].join(", ");
+fn name_some(names: &DigestList) -> String {
+    let first = names.keys().take(NAMED).join(", ");
     match names.len().saturating_sub(NAMED) {
         0 => first,
         more => format!("{first} and {more} more"),
@@ -270,11 +279,13 @@ impl Action for RemoveSourceData {
             let manifest = SealedCopyFiles::of(ctx).manifest;
             blocking(move || list.save(&manifest)).await?;
         }
-        if !files.is_gone() {
-            let platform = &ctx.platform;
-            platform
-                .remove_volume_files(&first, &files.known, &armed)
-                .await?;
+        ctx.meter.total(Unit::Entries, files.known.len() as u64);
+        let mut paths = files.known.keys();
+        for _ in 0..files.known.len().div_ceil(BATCH) {
+            let batch: Vec<String> = paths.by_ref().take(BATCH).collect();
+            let removed = ctx.platform.remove_volume_files(&first, &batch, &armed);
+            removed.await?;
+            ctx.meter.advance(Unit::Entries, batch.len() as u64);
         }
         let (count, kind, bytes) = (files.known.len(), files.kind, HumanBytes(files.bytes));
         let kept = files.describe_kept();
@@ -287,15 +298,16 @@ impl Action for RemoveSourceData {
 mod tests {
     use super::*;
 
-    fn volume(paths: &[&str], lock: Digest) -> BTreeMap<String, Digest> {
+    fn volume(paths: &[&str], lock: Digest) -> DigestList {
         let digest = |path: &str| match split(path).1 {
             PEBBLEDB_LOCK => lock,
             name => Digest::of(name.as_bytes()),
         };
-        let paths = paths.iter();
-        paths
-            .map(|path| ((*path).to_owned(), digest(path)))
-            .collect()
+        let mut list = DigestList::default();
+        for path in paths.iter().sorted() {
+            list.push(path, digest(path)).unwrap();
+        }
+        list
     }
 
     #[test]
@@ -311,9 +323,12 @@ mod tests {
             "pebbledb/CURRENT",
         ];
         let found = volume(&[&beside[..], &[&*own, &*copied]].concat(), lock);
-        let files = SourceFiles::in_store(found, Some(lock));
+        let files = SourceFiles::in_store(&found, Some(lock)).unwrap();
         assert_eq!(files.lock.as_deref(), Some(&*own));
-        assert_eq!(files.known, ["pebbledb/000002.log", "pebbledb/CURRENT"]);
+        assert_eq!(
+            files.known.keys().collect_vec(),
+            ["pebbledb/000002.log", "pebbledb/CURRENT"]
+        );
         assert_eq!(files.others.len(), 4, "{files:?}");
         let text = files.describe_known();
         assert!(
@@ -323,13 +338,13 @@ mod tests {
 
         // Without the source's own lock, the copy's does not count.
         let left = volume(&["backup/pebbledb/CURRENT", &copied], lock);
-        let files = SourceFiles::in_store(left, None);
+        let files = SourceFiles::in_store(&left, None).unwrap();
         assert!(files.is_gone() && files.others.len() == 2, "{files:?}");
 
         // Two stores that cannot be told apart are both kept.
         let twin = format!("a-copy/{PEBBLEDB_LOCK}");
         let found = volume(&[&beside[..], &[&*own, &*twin]].concat(), lock);
-        let files = SourceFiles::in_store(found, Some(lock));
+        let files = SourceFiles::in_store(&found, Some(lock)).unwrap();
         assert!(files.is_gone() && files.others.len() == 7, "{files:?}");
         let text = files.describe_kept();
         assert!(text.contains(&own) && text.contains(&twin), "{text}");

@@ -89,7 +89,7 @@ async fn check_other_files(ctx: &Context) -> Result<()> {
     for path in ctx.platform.volume_files(&first, meter).await?.keys() {
         let top = path.split_once('/').unwrap_or_default().0;
         ensure!(
-            !STORES.contains(&top) || split(path).1.starts_with('_'),
+            !STORES.contains(&top) || split(&path).1.starts_with('_'),
             "{path} is among the old data of {first}, but is no entry: move it to another directory"
         );
     }

@@ -13,9 +13,9 @@ use baoctl_core::files::remove_file;
 use baoctl_storage::barrier::offline::EntryEdits;
 use baoctl_storage::changes::Changes;
 use baoctl_storage::key::TEMP_SUFFIX;
-use baoctl_storage::raft_store::{list_store, read_store};
+use baoctl_storage::raft_store::read_store;
 use baoctl_storage::snapshot::{RAFT_TLS, SnapshotDigests, merge_digests};
-use baoctl_storage::{Digest, DigestReader, DigestSource, SnapshotReader};
+use baoctl_storage::{Digest, DigestList, DigestReader, DigestSource, SnapshotReader};
 
 const NEXT: &str = "No server was unsealed on it, and nothing is lost: `baoctl resume` copies the \
                     data again, and `baoctl rollback` undoes the run";
@@ -40,7 +40,7 @@ pub(in crate::action) async fn check_written_store(
     let check = prepare_check(ctx, name.clone(), edits.keys().cloned().collect())?;
     blocking(move || {
         if !edits.is_empty() {
-            let found = list_store(&store)?;
+            let found = read_store(&store, |entries| find_edited(entries, &edits))?;
             for (key, value) in &edits {
                 let is_right = found.get(key) == value.as_deref().map(Digest::of);
                 ensure!(
@@ -52,6 +52,17 @@ pub(in crate::action) async fn check_written_store(
         read_store(&store, check)
     })
     .await
+}
+
+/// Returns those of the entries that have an edit.
+fn find_edited(entries: &mut dyn DigestSource, edits: &EntryEdits) -> Result<DigestList> {
+    let (mut found, mut key) = (DigestList::default(), String::new());
+    while let Some(digest) = entries.next_digest(&mut key)? {
+        if edits.contains_key(&key) {
+            found.push(&key, digest)?;
+        }
+    }
+    Ok(found)
 }
 
 /// Refuses the snapshot to restore unless it has exactly the source's entries.
