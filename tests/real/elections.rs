@@ -90,10 +90,7 @@ fn full_comparison_is_repeated_with_the_next_leader() {
     let target = TestTarget::new();
     let mut run = target.start(&["rehearse", "--entries", "3000", "--standby-reads"]);
     run.until_action("verify", "compare-entries");
-    // Once it has the leader's snapshot, the election makes that of a follower differ.
-    for _ in 0..2 {
-        run.until(|it| it["event"] == "waiting" && it.to_string().contains("the snapshot of"));
-    }
+    run.until(|it| it["event"] == "waiting" && it.to_string().contains("the snapshot of"));
     run.signal(STOP);
     let leader = target.leader();
     signal(target.pid(&leader), STOP);

@@ -22,8 +22,8 @@ use super::support::key_files::WRITTEN_KEYS;
 use super::support::return_point::RETURN_POINT;
 use super::support::rolling::OUTDATED;
 use super::support::run_files::{
-    BACKUP_SNAPSHOT, GIVEN_SNAPSHOT, JOB_SNAPSHOT, MEMBER_STORES, RETURNED_FILES, STORE_SNAPSHOT,
-    WRITTEN_STORE,
+    BACKUP_SNAPSHOT, GIVEN_SNAPSHOT, JOB_SNAPSHOT, LEADER_SNAPSHOT, MEMBER_STORES, RETURNED_FILES,
+    STORE_SNAPSHOT, WRITTEN_STORE,
 };
 use super::support::voters::observe_voters;
 use baoctl_checks::context::last_copy::find_run_in;
@@ -44,8 +44,9 @@ pub struct RemoveLeftovers;
 pub struct RemoveDataCopies;
 
 /// Copies of the data in the run's directory, as ciphertext.
-pub const COPIES: [&str; 11] = [
+pub const COPIES: [&str; 12] = [
     CLUSTER_SNAPSHOT,
+    LEADER_SNAPSHOT,
     "joined.snap",
     "cluster-before.snap",
     "cluster-after.snap",

@@ -10,19 +10,19 @@ use itertools::Itertools;
 use super::prelude::*;
 use super::support::auto_unseal::{skip_between_seals, skip_without_token};
 use super::support::cluster::start_and_unseal;
-use super::support::cluster_copy::list_leader_entries;
-use super::support::parity::replication::{StoreDigests, check_replication};
+use super::support::parity::replication::{LeaderStore, StoreDigests, check_replication};
 use super::support::parity::{
     classify_entries, count_changes, parity_counts, source_configuration,
 };
 use super::support::restart::{
     cure_services, restart_for_reads, restart_member, restart_twice_unsealed,
 };
+use super::support::run_files::{SealedCopyFiles, without_meter};
 use super::support::sealed_copy::ensure_sealed_copy;
 use super::support::source::is_data_as_copied;
 use super::support::voters::advance_index;
 use baoctl_bao::Node;
-use baoctl_core::model::ParityCounts;
+use baoctl_core::model::{ParityCounts, name_wait};
 
 /// See [`super::ActionSpec::CompareEntries`].
 pub struct CompareEntries;
@@ -95,23 +95,28 @@ impl Action for CompareEntries {
         start_and_unseal(ctx, &members, &old, &armed).await?;
         restart_twice_unsealed(ctx, &old, &armed).await?;
         let leader = ctx.await_active_member().await?;
-        let entries = match sealed {
-            Some(entries) => entries,
-            None => list_leader_entries(ctx, &leader, &old.token).await?,
-        };
         let node = ctx.node(&leader)?;
         let (node, token) = (node.as_ref(), &old.token);
         advance_index(node, token, &armed).await?;
         let configuration = source_configuration(ctx, &leader, token).await?;
-        let of_leader = StoreDigests::read(ctx, node, token).await?;
+        let followers = members.into_iter().filter(|it| *it != leader).collect();
+        let (of_leader, of_followers) = tokio::join!(
+            StoreDigests::read(ctx, node, token),
+            read_followers(ctx, node, followers, &old, &armed)
+        );
+        let (of_leader, of_followers) = (of_leader?, of_followers?);
+        let entries = match sealed {
+            Some(entries) => entries,
+            None => of_leader.save(SealedCopyFiles::of(ctx).values).await?,
+        };
         let counts = compare_voter(ctx, &leader, &of_leader, &configuration).await?;
         let mut by_voter = BTreeMap::from([(leader.clone(), counts)]);
         let by_mount = count_changes(ctx, &of_leader, &configuration)
             .await?
             .by_mount;
-        let mut by_index = Vec::new();
-        for member in members.into_iter().filter(|it| *it != leader) {
-            let Some(store) = read_follower(ctx, node, &member, &old, &armed).await? else {
+        let (mut by_index, reference) = (Vec::new(), LeaderStore::new(node, &of_leader));
+        for (member, store) in of_followers {
+            let Some(store) = store else {
                 by_index.push(member);
                 continue;
             };
@@ -120,8 +125,9 @@ impl Action for CompareEntries {
                 "{SOURCE_IS_SAFE}. Compare again (`baoctl resume`), or roll back: see \
                  `baoctl docs roll-back`"
             );
-            let (older, newer) = ((node, &of_leader), (follower.as_ref(), &store));
-            let checked = check_replication(ctx, older, newer, token, &next, &armed).await?;
+            let follower = (follower.as_ref(), &store);
+            let checked =
+                check_replication(ctx, &reference, follower, token, &next, &armed).await?;
             if checked.is_none() {
                 by_index.push(member);
                 continue;
@@ -138,6 +144,23 @@ impl Action for CompareEntries {
 
 /// Times that a restarted follower is asked for its snapshot, once a second.
 const STANDBY_TRIES: usize = 15;
+
+/// Reads the followers one after the other: each takes room on the disk, and may have to restart.
+async fn read_followers(
+    ctx: &Context,
+    leader: &dyn Node,
+    followers: Vec<String>,
+    keys: &Keys,
+    armed: &Armed,
+) -> Result<Vec<(String, Option<StoreDigests>)>> {
+    let (ctx, mut stores) = (without_meter(ctx), Vec::new());
+    for member in followers {
+        let store = read_follower(&ctx, leader, &member, keys, armed);
+        let store = name_wait(format!("the entries of {member}"), store).await?;
+        stores.push((member, store));
+    }
+    Ok(stores)
+}
 
 /// Takes the snapshot of a follower, or copies its store; `None` if it allows neither.
 async fn read_follower(

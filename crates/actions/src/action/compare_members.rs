@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::prelude::*;
-use super::support::parity::replication::{StoreDigests, check_replication};
+use super::support::parity::replication::{LeaderStore, StoreDigests, check_replication};
 use super::support::voters::advance_index;
-use baoctl_bao::Node;
 
 /// See [`super::ActionSpec::CompareMembers`].
 pub struct CompareMembers;
@@ -52,8 +51,8 @@ impl Action for CompareMembers {
         let mut counts = None;
         if let Some(own) = &own {
             let next = "The cluster is not affected: roll this member back and let it join again";
-            let (older, newer) = ((&cluster as &dyn Node, &before), (node.as_ref(), own));
-            counts = check_replication(ctx, older, newer, &token, next, &armed).await?;
+            let (leader, follower) = (LeaderStore::new(&cluster, &before), (node.as_ref(), own));
+            counts = check_replication(ctx, &leader, follower, &token, next, &armed).await?;
         }
         let Some(counts) = counts else {
             let summary = format!(

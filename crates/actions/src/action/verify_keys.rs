@@ -7,7 +7,7 @@ use super::support::auto_unseal::skip_between_seals;
 use super::support::change_trial::test_start;
 use super::support::cluster::start_and_unseal;
 use super::support::keys::current_keys;
-use super::support::opening::{is_closed_to, read_member, save_member};
+use super::support::opening::{is_closed_to, read_member, read_members, save_member};
 use super::support::rolling::{await_spokesman, await_write, has_remote_voters, start_and_open};
 use super::support::rotation::find_new_shares;
 use super::support::trial::{TrialData, test_seal};
@@ -54,8 +54,12 @@ impl<'a> Verification<'a> {
             tasks: Vec::new(),
             opened_by_seal: None,
         };
-        for member in it.open_members().await? {
-            match it.verify_member(&member).await {
+        let members = it.open_members().await?;
+        for (member, file) in members
+            .iter()
+            .zip(read_members(ctx, &members, &it.keys).await)
+        {
+            match it.verify_member(member, file).await {
                 // Its store could not be copied either.
                 Err(Error::Node(baoctl_bao::Error::Redirected { .. })) => {
                     it.untested.push(format!("{member} gives no snapshot"));
@@ -144,8 +148,8 @@ impl<'a> Verification<'a> {
         self.open_member(member).await
     }
 
-    async fn verify_member(&mut self, member: &str) -> Result<()> {
-        let verified = match save_member(self.ctx, member, &self.keys).await {
+    async fn verify_member(&mut self, member: &str, file: Result<SnapshotFile>) -> Result<()> {
+        let verified = match file {
             Ok(it) if it.has_auto_seal() => self.open_with_seal(member, it).await,
             Ok(it) => self.open_with_shares(member, it).await,
             Err(error) => Err(error),
@@ -156,11 +160,14 @@ impl<'a> Verification<'a> {
 
     /// Lets a new server open the snapshot. Members with the same stored keys need no second one.
     async fn open_with_seal(&mut self, member: &str, file: SnapshotFile) -> Result<()> {
+        if self.opened_by_seal.as_deref() == Some(file.stored_keys()) {
+            self.opened.push(member.to_owned());
+            return Ok(());
+        }
+        let file = save_member(self.ctx, member, &self.keys).await?;
         let (ctx, stored) = (self.ctx, file.stored_keys().to_vec());
         let snapshot = file.to_snapshot();
-        let opened = if self.opened_by_seal.as_ref() == Some(&stored) {
-            Ok(())
-        } else if ctx.inputs.request.is_some() {
+        let opened = if ctx.inputs.request.is_some() {
             test_start(ctx, snapshot, &ServerChange::default(), self.armed).await
         } else if ctx.has_action("trial-restore") {
             test_seal(ctx, TrialData::Snapshot(snapshot), None, self.armed).await

@@ -8,9 +8,9 @@ use crate::context::{Context, Result, free_bytes};
 /// A Raft store keeps the data in `vault.db`, again in a snapshot, and in its log. A store that
 /// `bao operator migrate` writes is five times as large as the data.
 const RAFT_FACTOR: u64 = 6;
-/// The run keeps two copies of the data directory, two snapshots of it, and a temporary file or a
-/// Raft store, whose pages may be half empty.
-const RUN_FACTOR: u64 = 7;
+/// The run keeps two copies of the data directory, two snapshots of it, one of the leader, and a
+/// temporary file or a Raft store, whose pages may be half empty.
+const RUN_FACTOR: u64 = 8;
 /// A server needs this much to start, whatever the size of its data.
 const MINIMUM: u64 = 64 << 20;
 

@@ -3,13 +3,10 @@
 use std::path::Path;
 
 use super::rolling::{await_spokesman, has_remote_voters};
-use super::run_files::{
-    BACKUP_SNAPSHOT, SealedCopyFiles, convert_options, hash_run_file, open_and_remove,
-};
+use super::run_files::{BACKUP_SNAPSHOT, hash_run_file};
 use super::stopwatch::Stopwatch;
 use crate::action::prelude::*;
-use baoctl_core::files::remove_file;
-use baoctl_storage::{SnapshotReader, SourceState};
+use baoctl_storage::SnapshotReader;
 
 /// Saves a snapshot of a member's store, and reads it to its end. Returns its entries and bytes.
 pub async fn save_verified_snapshot(
@@ -52,24 +49,4 @@ pub async fn back_up_cluster(ctx: &Context) -> Result<Backup> {
             ..Timings::default()
         },
     })
-}
-
-/// Writes the digests of the leader's entries, with which each member is compared.
-///
-/// Returns the number of entries.
-pub async fn list_leader_entries(ctx: &Context, leader: &str, token: &SecretString) -> Result<u64> {
-    let (path, meter) = (ctx.file(CLUSTER_SNAPSHOT), ctx.meter.clone());
-    let node = ctx.node(leader)?;
-    node.save_snapshot(token, &path, meter.as_ref()).await?;
-    let out = SealedCopyFiles::of(ctx).snapshot;
-    let mut options = convert_options(ctx, SourceState::Sealed);
-    options.write_values = true;
-    blocking(move || -> Result<u64> {
-        let snapshot = open_and_remove(&path)?;
-        let read = baoctl_storage::rewrite_snapshot(snapshot, &out, &options, meter.as_ref())?;
-        // It has no Raft index, so no later command could tell whether it is the newest copy.
-        remove_file(&out)?;
-        Ok(read.entries)
-    })
-    .await
 }

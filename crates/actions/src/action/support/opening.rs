@@ -2,9 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use super::run_files::{LEADER_SNAPSHOT, without_meter};
 use crate::action::prelude::*;
 use baoctl_checks::check::SnapshotFile;
 use baoctl_core::files::remove_file;
+use baoctl_core::model::name_wait;
 use baoctl_storage::barrier::BarrierError;
 
 /// Reads a snapshot to its end.
@@ -17,7 +19,16 @@ pub async fn read_file(ctx: &Context, path: PathBuf) -> Result<SnapshotFile> {
 ///
 /// Of a standby that never gives one it copies the store. If that fails too, the error is the redirect.
 pub async fn save_member(ctx: &Context, member: &str, keys: &Keys) -> Result<SnapshotFile> {
-    let (node, path) = (ctx.node(member)?, ctx.file(CLUSTER_SNAPSHOT));
+    save_member_as(ctx, member, keys, CLUSTER_SNAPSHOT).await
+}
+
+async fn save_member_as(
+    ctx: &Context,
+    member: &str,
+    keys: &Keys,
+    file: &str,
+) -> Result<SnapshotFile> {
+    let (node, path) = (ctx.node(member)?, ctx.file(file));
     ctx.meter.waiting(&format!("the snapshot of {member}"));
     if let Err(error) = node
         .save_snapshot(&keys.token, &path, ctx.meter.as_ref())
@@ -41,6 +52,35 @@ pub async fn read_member(ctx: &Context, member: &str, keys: &Keys) -> Result<Sna
     let read = save_member(ctx, member, keys).await;
     remove_file(&ctx.file(CLUSTER_SNAPSHOT))?;
     read
+}
+
+/// Reads a snapshot of each member, and keeps no file.
+///
+/// The first is the leader. It takes longest, so the others are read meanwhile, one at a time.
+pub async fn read_members(
+    ctx: &Context,
+    members: &[String],
+    keys: &Keys,
+) -> Vec<Result<SnapshotFile>> {
+    let Some((leader, followers)) = members.split_first() else {
+        return Vec::new();
+    };
+    let read_leader = async {
+        let read = save_member_as(ctx, leader, keys, LEADER_SNAPSHOT).await;
+        remove_file(&ctx.file(LEADER_SNAPSHOT))?;
+        read
+    };
+    let read_followers = async {
+        let (silent, mut files) = (without_meter(ctx), Vec::new());
+        for member in followers {
+            let what = format!("the snapshot of {member}");
+            files.push(name_wait(what, read_member(&silent, member, keys)).await);
+        }
+        files
+    };
+    let (first, mut files) = tokio::join!(read_leader, read_followers);
+    files.insert(0, first);
+    files
 }
 
 /// True if a snapshot has unseal shares, and these are not them.

@@ -2,10 +2,11 @@
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use crate::action::prelude::*;
 use baoctl_core::files::{hash_file, remove_file};
-use baoctl_core::model::{SharedMeter, Unit};
+use baoctl_core::model::{SharedMeter, SilentMeter, Unit};
 use baoctl_storage::{ConvertOptions, ReadOptions, SnapshotReader, SourceState};
 
 pub(crate) use baoctl_checks::context::{BACKUP_SNAPSHOT, MEMBER_STORES};
@@ -14,6 +15,8 @@ pub(crate) use baoctl_checks::context::{BACKUP_SNAPSHOT, MEMBER_STORES};
 pub const JOB_SNAPSHOT: &str = "job.snap";
 /// The snapshot of `trial-store`. A platform may write its store beside it, with `.db` added.
 pub const STORE_SNAPSHOT: &str = "trial-store.snap";
+/// The snapshot of the leader, while those of its followers are read too.
+pub const LEADER_SNAPSHOT: &str = "leader.snap";
 /// The store of `write-store`, until it is in place.
 pub const WRITTEN_STORE: &str = "final.db";
 /// The files that `rollback --keep-writes` sends to the volume.
@@ -88,4 +91,11 @@ pub fn count_source(ctx: &Context) -> SharedMeter {
         ctx.meter.total(Unit::Entries, source.entries);
     }
     ctx.meter.clone()
+}
+
+/// Returns a context for a read beside another one, which has the bar.
+pub fn without_meter(ctx: &Context) -> Context {
+    let mut silent = ctx.clone();
+    silent.meter = Arc::new(SilentMeter);
+    silent
 }

@@ -9,15 +9,17 @@ use std::io::{BufReader, BufWriter, Seek, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use tokio::sync::OnceCell;
+
 use crate::action::prelude::*;
-use crate::action::support::run_files::open_and_remove;
+use crate::action::support::run_files::{LEADER_SNAPSHOT, open_and_remove};
 use crate::action::support::voters::{advance_index, await_applied_index};
 use baoctl_bao::Node;
 use baoctl_core::files::file_error;
 use baoctl_core::model::ParityCounts;
 use baoctl_storage::digests::DigestWriter;
 use baoctl_storage::snapshot::differing_keys;
-use baoctl_storage::{Digest, DigestReader, DigestSource};
+use baoctl_storage::{Digest, DigestList, DigestReader, DigestSource};
 
 /// Entries that a message names.
 const NAMED: usize = 5;
@@ -33,9 +35,18 @@ pub struct StoreDigests {
 }
 
 impl StoreDigests {
-    /// Takes a snapshot of the member.
+    /// Takes a snapshot of the leader. A follower may be read meanwhile.
     pub async fn read(ctx: &Context, node: &dyn Node, token: &SecretString) -> Result<Self> {
-        let (origin, meter) = (ctx.file(CLUSTER_SNAPSHOT), ctx.meter.as_ref());
+        Self::read_through(ctx, node, token, LEADER_SNAPSHOT).await
+    }
+
+    async fn read_through(
+        ctx: &Context,
+        node: &dyn Node,
+        token: &SecretString,
+        file: &str,
+    ) -> Result<Self> {
+        let (origin, meter) = (ctx.file(file), ctx.meter.as_ref());
         meter.waiting(&format!("the snapshot of {}", node.name()));
         node.save_snapshot(token, &origin, meter).await?;
         Self::list(ctx, origin, false).await
@@ -57,16 +68,16 @@ impl StoreDigests {
     }
 
     async fn list(ctx: &Context, origin: PathBuf, is_copied: bool) -> Result<Self> {
-        let directory = ctx.platform.run_dir().to_owned();
+        let (directory, meter) = (ctx.platform.run_dir().to_owned(), ctx.meter.clone());
         blocking(move || -> Result<Self> {
-            let snapshot = open_and_remove(&origin)?;
+            let mut snapshot = open_and_remove(&origin)?;
             let failed = |error| file_error("write to", &directory)(error);
             let file = Arc::new(tempfile::tempfile_in(&directory).map_err(failed)?);
             let mut out = BufWriter::new(file.clone());
             let mut lines = DigestWriter::new(&mut out);
-            snapshot.for_each(|key, value| {
-                Ok(lines.write_line(key, Digest::of(value)).map_err(failed)?)
-            })?;
+            while let Some((key, value)) = snapshot.next_counted(meter.as_ref())? {
+                lines.write_line(key, Digest::of(value)).map_err(failed)?;
+            }
             lines.finish().and_then(|_| out.flush()).map_err(failed)?;
             Ok(Self {
                 file,
@@ -88,10 +99,39 @@ impl StoreDigests {
     ) -> Result<Option<Self>> {
         let index = leader.leader().await?.raft_applied_index;
         await_applied_index(ctx, follower, index).await?;
-        match Self::read(ctx, follower, token).await {
+        match Self::read_through(ctx, follower, token, CLUSTER_SNAPSHOT).await {
             Err(Error::Node(baoctl_bao::Error::Redirected { .. })) => Ok(None),
             read => read.map(Some),
         }
+    }
+
+    /// Reads the member again, and lists what has changed. `None` if its store cannot be copied.
+    async fn list_changed_keys(
+        &self,
+        ctx: &Context,
+        node: &dyn Node,
+        token: &SecretString,
+    ) -> Result<Option<BTreeSet<String>>> {
+        let now = if self.is_copied {
+            Self::copy(ctx, node.name()).await?
+        } else {
+            Some(Self::read_through(ctx, node, token, CLUSTER_SNAPSHOT).await?)
+        };
+        let Some(now) = now else { return Ok(None) };
+        Ok(Some(compare(self, &now).await?.0))
+    }
+
+    /// Saves the list as a file, and returns the number of its entries.
+    pub async fn save(&self, to: PathBuf) -> Result<u64> {
+        let mut file = self.file.clone();
+        blocking(move || -> Result<u64> {
+            let rewound = file.rewind();
+            rewound.map_err(file_error("write", &to))?;
+            let list = DigestList::read_from(BufReader::new(file))?;
+            list.save(&to)?;
+            Ok(list.len() as u64)
+        })
+        .await
     }
 
     /// Reads the list from its start. Only one reader may be in use at a time.
@@ -103,34 +143,55 @@ impl StoreDigests {
     }
 }
 
+/// The leader with its digests. Create it only when each follower has been read.
+pub struct LeaderStore<'a> {
+    node: &'a dyn Node,
+    digests: &'a StoreDigests,
+    /// The keys that have changed since, once a follower differs.
+    changed: OnceCell<Option<BTreeSet<String>>>,
+}
+
+impl<'a> LeaderStore<'a> {
+    pub fn new(node: &'a dyn Node, digests: &'a StoreDigests) -> Self {
+        let changed = OnceCell::new();
+        Self {
+            node,
+            digests,
+            changed,
+        }
+    }
+}
+
 /// Refuses a follower that lacks an entry of its leader, has another value, or has one more.
 ///
-/// Each member comes with its digests; the leader's are the older ones. `next` ends the message.
-/// Counts the entries that were `identical` in these two snapshots, and those `written` between them.
-/// `None` if the follower's store cannot be copied again.
+/// `next` ends the message. Counts the entries that were `identical` in the two snapshots, and
+/// those `written` between them. `None` if the follower's store cannot be copied again.
 pub async fn check_replication(
     ctx: &Context,
-    (leader, of_leader): (&dyn Node, &StoreDigests),
+    of_leader: &LeaderStore<'_>,
     (follower, of_follower): (&dyn Node, &StoreDigests),
     token: &SecretString,
     next: &str,
     armed: &Armed,
 ) -> Result<Option<ParityCounts>> {
-    let (mut differing, identical) = compare(of_leader, of_follower).await?;
+    let leader = of_leader.node;
+    let (mut differing, identical) = compare(of_leader.digests, of_follower).await?;
     let written = differing.len() as u64;
-    for (node, before) in [(leader, of_leader), (follower, of_follower)] {
+    for (node, before, changed) in [
+        (leader, of_leader.digests, &of_leader.changed),
+        (follower, of_follower, &OnceCell::new()),
+    ] {
         if differing.is_empty() {
             break;
         }
-        let index = advance_index(leader, token, armed).await?;
-        await_applied_index(ctx, node, index).await?;
-        let now = if before.is_copied {
-            StoreDigests::copy(ctx, node.name()).await?
-        } else {
-            Some(StoreDigests::read(ctx, node, token).await?)
+        let read_again = async || {
+            let index = advance_index(leader, token, armed).await?;
+            await_applied_index(ctx, node, index).await?;
+            before.list_changed_keys(ctx, node, token).await
         };
-        let Some(now) = now else { return Ok(None) };
-        let (changed, _) = compare(before, &now).await?;
+        let Some(changed) = changed.get_or_try_init(read_again).await? else {
+            return Ok(None);
+        };
         differing.retain(|key| !changed.contains(key));
     }
     let names: Vec<&str> = differing.iter().take(NAMED).map(String::as_str).collect();
