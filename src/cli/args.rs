@@ -265,7 +265,7 @@ impl SnapshotArgs {
             ),
             RunKind::Migrate | RunKind::Reseed | RunKind::Scale | RunKind::Repair => (
                 "restores no snapshot: leave out --from-snapshot",
-                "the same command without --from-snapshot, or with --runbook restore-snapshot",
+                "the same command without --from-snapshot, or with --runbook restore-direct",
             ),
             RunKind::Vault => (
                 "moves the data of a HashiCorp Vault",

@@ -10,7 +10,7 @@ use crate::migration::{FAST, RESUME};
 use crate::operator::{CommandOutput, in_action};
 use crate::release::{PLAIN, Release};
 
-/// Restores the snapshot on Raft, with a kill and a rollback. Then does so on file storage.
+/// Restores the snapshot on Raft by each route, with a kill and a rollback. Then does so on file storage.
 pub fn full_snapshot_restores_a_lost_cluster() -> Figures {
     let release = Release::install("lost", PLAIN);
     release.run(&release.with_consent(&FAST)).expect(0);
@@ -37,14 +37,18 @@ pub fn full_snapshot_restores_a_lost_cluster() -> Figures {
     release
         .run(&["check", "--from-snapshot", nightly, "--json"])
         .expect(0);
-    let in_it = in_action("join", Duration::ZERO);
-    let killed = release.run_and_kill(&release.with_consent(&restore), in_it);
-    assert_eq!(killed.code, -1, "{}", killed.text);
-    release.run(&release.with_consent(&["rollback"])).expect(0);
-    empty(&release, "raft", &release.members());
-    let in_it = in_action("restore", Duration::from_secs(1));
-    let killed = release.run_and_kill(&release.with_consent(&restore), in_it);
-    assert_eq!(killed.code, -1, "{}", killed.text);
+    let by_server = [&restore[..], &["--runbook=restore-snapshot"]].concat();
+    let kill = |command: &[&str], action| {
+        let in_it = in_action(action, Duration::from_millis(50));
+        let killed = release.run_and_kill(&release.with_consent(command), in_it);
+        assert_eq!(killed.code, -1, "{}", killed.text);
+    };
+    for (command, action) in [(&by_server[..], "join"), (&restore, "write-store")] {
+        kill(command, action);
+        release.run(&release.with_consent(&["rollback"])).expect(0);
+        empty(&release, "raft", &release.members());
+    }
+    kill(&restore, "replace-source");
     let output = release.run(&release.with_consent(&RESUME)).expect(0);
     restored(&release, &output);
     release.expect_hook_unseals();
@@ -54,7 +58,7 @@ pub fn full_snapshot_restores_a_lost_cluster() -> Figures {
     crate::guard::lift(&release);
     cluster().helm(&["rollback", release.kind.name, "1", "-n", &release.namespace]);
     empty(&release, "file", &[release.member(0)]);
-    let output = release.run(&release.with_consent(&restore)).expect(0);
+    let output = release.run(&release.with_consent(&by_server)).expect(0);
     restored(&release, &output);
     Figures::default()
 }

@@ -97,7 +97,7 @@ def draw_options(random: Random, world: World, name: str, number: int) -> dict[s
             return draw_shape(random)
         case "restore":
             step, member = random.randrange(1, number), random.randrange(3)
-            route = random.choice([{}, {"runbook": "restore-direct"}, *[{"over": "yes"}] * 2])
+            route = random.choice([{}, {"runbook": "restore-snapshot"}, *[{"over": "yes"}] * 2])
             route = route | random.choice([{}, {"backup": str(random.randrange(9))}])
             return {"after-step": str(step), "member": str(member), "voters": voters} | route
         case "repair":

@@ -173,7 +173,7 @@ fn full_snapshot_is_rehearsed_and_restores_a_lost_cluster() {
         fs::remove_dir_all(data).unwrap();
     }
     let mut run = own.start(&restore);
-    run.until_action("restore", "restore");
+    run.until_action("restore", "write-store");
     run.signal(SIGKILL);
     assert_eq!(run.end(), -SIGKILL);
     let moved = own.path("moved.snap");

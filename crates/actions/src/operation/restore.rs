@@ -8,8 +8,8 @@ use baoctl_core::model::Remark;
 pub(super) const COMMAND: Command = Command {
     kind: RunKind::Restore,
     name: "restore",
-    runbook: "restore-snapshot",
-    checked_by: Some("restore-snapshot"),
+    runbook: "restore-direct",
+    checked_by: Some("restore-direct"),
     on_host: None,
 };
 

@@ -1,6 +1,6 @@
 //! Chooses the built-in runbook that can move a source, where the usual one is not the best.
 
-use super::{migrate, restore};
+use super::migrate;
 use baoctl_checks::check::{NAMESPACE_RUNBOOK, TESTED_VERSION};
 use baoctl_checks::context::Context;
 use baoctl_core::model::{StorageKind, parse_version};
@@ -57,11 +57,7 @@ pub async fn choose_route(
     platform: &dyn Platform,
 ) -> Option<(&'static str, String)> {
     let is_migration = default == migrate::COMMAND.runbook;
-    let direct = match migrate::faster_runbook(default) {
-        Some(name) => name,
-        None if default == restore::COMMAND.runbook => "restore-direct",
-        None => return None,
-    };
+    let direct = migrate::faster_runbook(default)?;
     if let Some(seal) = find_auto_seal(platform).await {
         let why = format!("the server unseals itself by its `{seal}` seal");
         return Some((direct, why));
