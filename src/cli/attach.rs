@@ -8,8 +8,9 @@ use super::args::OutputArgs;
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
 use crate::attach::{self, Ended};
-use crate::session::{CommandError, Exit, JOURNAL, OrExit, Result, describe_changes};
+use crate::session::{CommandError, Exit, OrExit, Result, describe_changes};
 use baoctl_actions::runbook::Loaded;
+use baoctl_core::files::JOURNAL;
 use baoctl_core::journal;
 
 /// Show the run that another terminal started, and answer its questions

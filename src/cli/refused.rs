@@ -6,7 +6,8 @@ use clap::{Args, FromArgMatches};
 use jiff::Timestamp;
 
 use super::target::{PlatformKind, TargetArgs, find_state_directory, path_part};
-use crate::session::{JOURNAL, RefusedCommand};
+use crate::session::RefusedCommand;
+use baoctl_core::files::JOURNAL;
 use baoctl_core::files::create_private_directory;
 use baoctl_core::model::RemoteCaller;
 

@@ -2,7 +2,7 @@
 
 use super::Rollback;
 use baoctl_actions::action::{last_writes, lost_writes, new_cluster, served_store};
-use baoctl_checks::context::{self, Checks, DATA_ACTIONS, Fact};
+use baoctl_checks::context::{self, Checks, DATA_ACTIONS, DataOrigin, Fact};
 use baoctl_core::event::Level;
 use baoctl_core::journal::LostWrites;
 use baoctl_core::model::ParityCounts;
@@ -33,10 +33,11 @@ impl Rollback<'_> {
         };
         let has_flag = options.lose_writes || options.export.is_some();
         let is_accepted = known.is_some() || has_flag;
-        if !is_accepted && !options.dry_run {
+        let ctx = self.engine.observing_context();
+        // No flag helps a restore, as the next check says.
+        if !is_accepted && !options.dry_run && ctx.origin() != DataOrigin::Snapshot {
             return Err(Error::WouldLoseWrites { why });
         }
-        let ctx = self.engine.observing_context();
         // The cluster may have served on, and been upgraded, since a rollback that stopped early.
         if known.is_none() || new_cluster::is_serving(&ctx).await.unwrap_or(false) {
             let fails = |source| Error::CannotRollBack { source };

@@ -11,7 +11,7 @@ use crate::rollback::Rollback;
 use baoctl_actions::action::has_property;
 use baoctl_actions::operation::{RunKind, command_of, faster_runbook};
 use baoctl_checks::context::RunInputs;
-use baoctl_checks::context::{self, Remedy};
+use baoctl_checks::context::{self, DataOrigin, Remedy};
 use baoctl_checks::contract::Property;
 use baoctl_core::event::Confirmation;
 use baoctl_core::journal::{self, Phase, State};
@@ -73,6 +73,8 @@ fn next_commands(
     let on_run = |words: &str| command(&continue_command(words, &unrecorded));
     let in_outage = state.is_some_and(State::is_in_outage);
     let is_rolling_back = state.is_some_and(|state| state.phase() == Phase::RollingBack);
+    let is_open_restore = engine.ctx.origin() == DataOrigin::Snapshot
+        && state.is_some_and(|it| it.ended_at().is_none() && !is_rolling_back);
     let repeat =
         |change: fn(&RunInputs) -> RunInputs| command(&retry_command(session, state, change));
     let (again, other_keys) = (repeat(RunInputs::clone), repeat(with_other_keys));
@@ -130,6 +132,7 @@ fn next_commands(
             lose_writes(),
         )
         .collect(),
+        (Error::CannotRollBack { .. }, _) if is_open_restore => vec![on_run("resume")],
         (Error::CannotRollBack { .. } | Error::CleanedUp, _) => vec![command("report")],
         (Error::Conflict { kind, .. }, _) if kind == ABANDON_DATA => {
             lose_or_migrate_commands(session, state)

@@ -46,4 +46,4 @@ pub use run::{RunCommand, RunIo, RunOptions, RunSession};
 pub use runbook::{load as load_runbook, load_recorded, load_runbook_of, recorded_voters};
 pub use serving::{blocks_new_run, describe_changes};
 pub use signals::stop_on_signal;
-pub use target::{JOURNAL, OpenTarget, TargetFlags, copied_state, join_flags};
+pub use target::{OpenTarget, TargetFlags, copied_state, join_flags};

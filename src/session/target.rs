@@ -9,14 +9,12 @@ use baoctl_checks::context::Context;
 use baoctl_checks::context::RunInputs;
 use baoctl_core::event::Fanout;
 use baoctl_core::files::EARLIER_RUNS;
+use baoctl_core::files::JOURNAL;
 use baoctl_core::journal::{self, State};
 use baoctl_core::model::{Invocation, quote};
 use baoctl_kubernetes::{Copied, KubernetesPlatform};
 use baoctl_machine::local::LocalPlatform;
 use baoctl_platform::Platform;
-
-/// File name of the journal in the run directory.
-pub const JOURNAL: &str = "journal.jsonl";
 
 /// Flags that name a target in a command, for example ` --context prod --namespace vault`.
 #[derive(Debug, Clone, Default)]

@@ -108,7 +108,7 @@ fn rollback_of_snapshot_restore_leaves_no_data() {
                 ProcessEnd::Returned(Ok(RunOutcome::RolledBack)) if point < served => {
                     lab.check_rolled_back();
                 }
-                ProcessEnd::Returned(Err(Error::WouldLoseWrites { .. })) if point >= served => {
+                ProcessEnd::Returned(Err(Error::CannotRollBack { .. })) if point >= served => {
                     lab.rollback = Some(RollbackOptions {
                         lose_writes: true,
                         ..RollbackOptions::default()
@@ -141,7 +141,7 @@ fn rollback_refuses_stopped_cluster_that_served() {
         let ended = run_process(&lab).await;
         let refused = matches!(
             ended,
-            ProcessEnd::Returned(Err(Error::WouldLoseWrites { .. }))
+            ProcessEnd::Returned(Err(Error::CannotRollBack { .. }))
         );
         assert!(refused, "{}", ended.message());
     });

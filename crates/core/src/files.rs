@@ -24,6 +24,8 @@ pub use scratch::{create_scratch, create_scratch_in, remove_scratch};
 pub use snapshots::{SNAPSHOT_TIME, list_snapshots};
 pub use volatile::{is_in_memory, is_volatile};
 
+/// File name of the journal in the run directory.
+pub const JOURNAL: &str = "journal.jsonl";
 /// The place in a run directory where each run but the newest has a directory of its own.
 pub const EARLIER_RUNS: &str = "runs";
 

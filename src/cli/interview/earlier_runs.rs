@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 
 use crate::cli::target::{DEFAULT_LOCAL, find_state_directory};
-use crate::session::{Chain, JOURNAL};
+use crate::session::Chain;
+use baoctl_core::files::JOURNAL;
 use baoctl_core::model::Target;
 use baoctl_machine::host::WORK;
 

@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use super::{PlatformKind, TargetArgs};
-use crate::session::{Chain, Exit, JOURNAL, OrExit, Result, TargetFlags};
+use crate::session::{Chain, Exit, OrExit, Result, TargetFlags};
 use crate::ui;
+use baoctl_core::files::JOURNAL;
 use baoctl_kubernetes::{Cluster, Copied, read_copy, read_earlier_copies};
 
 /// Reads the journal copy of a release, and lists it with those of earlier runs.

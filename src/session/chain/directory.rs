@@ -10,9 +10,9 @@ use uuid::Uuid;
 
 use super::{Chain, ChainRun};
 use crate::report::write_report;
-use crate::session::JOURNAL;
 use baoctl_actions::action::cleanup::list_copies_in;
 use baoctl_checks::context::{CONVERTED_DIRECTORY, KEPT_INPUT};
+use baoctl_core::files::JOURNAL;
 use baoctl_core::files::{self, EARLIER_RUNS, file_error};
 use baoctl_core::journal::{self, State};
 

@@ -2,9 +2,9 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use super::*;
-use crate::session::JOURNAL;
 use baoctl_actions::runbook::Loaded;
 use baoctl_checks::context::RunInputs;
+use baoctl_core::files::JOURNAL;
 use baoctl_core::journal::{FORMAT, Header, Journal, Record, RunbookText};
 use baoctl_core::model::{Failure, Mode};
 

@@ -239,6 +239,33 @@ fn full_store_that_a_repair_has_saved_outlasts_a_cleanup_and_an_older_backup() {
 }
 
 #[test]
+fn data_that_a_rollback_has_returned_is_not_given_up_by_a_later_restore() {
+    let target = cluster("1");
+    let backup = super::overwrite::back_up(&target);
+    put(&target, "later");
+    run(&target, &["restore", &backup, "--overwrite"]).expect_code(0);
+    run(&target, &["rollback", "--lose-writes"]).expect_code(0);
+    let lose_disk = || {
+        kill(&target, FIRST);
+        fs::remove_dir_all(data(&target, FIRST)).unwrap();
+    };
+    lose_disk();
+    let restore = ["restore", &backup, "--voters=1"];
+    run(&target, &restore)
+        .expect_code(5)
+        .expect_words(&["member-0.snap has writes that the snapshot lacks"]);
+
+    let until = [&restore[..], &["--lose-writes", "--until=restore"]].concat();
+    run(&target, &until).expect_code(0);
+    assert!(!has(&target, "later"));
+    let refusal = run(&target, &["rollback"]);
+    refusal.expect_code(5).expect_words(&["no old storage"]);
+    type_printed(&target, &refusal, "next:").expect_code(0);
+    lose_disk();
+    run(&target, &restore).expect_code(0);
+}
+
+#[test]
 fn full_restore_that_check_prints_has_the_store_that_a_repair_has_saved() {
     let (target, _) = lose_the_store_of_a_repair();
     run(&target, &["rollback"]).expect_code(0);

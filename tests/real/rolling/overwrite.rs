@@ -7,7 +7,7 @@ use super::repair::assert_healthy;
 use super::*;
 use crate::seals::Seal;
 
-fn back_up(target: &TestTarget) -> String {
+pub(super) fn back_up(target: &TestTarget) -> String {
     let saved = target.run(&["backup", target.path("saved").to_str().unwrap(), "--json"]);
     let end = saved.expect_code(0).events().pop().unwrap();
     end["backup"]["file"].as_str().unwrap().to_owned()

@@ -9,7 +9,8 @@ use super::{
     list_run_directories, name_run_snapshots,
 };
 use crate::context::{Context, GivenUpFiles, KnownBackup, Result, blocking, ensure};
-use baoctl_core::files::rename;
+use baoctl_core::files::{JOURNAL, rename};
+use baoctl_core::journal::{self, State};
 use baoctl_storage::SnapshotReader;
 use baoctl_storage::key::is_of_clients;
 
@@ -122,9 +123,25 @@ async fn read_moved_stores(ctx: &Context) -> Vec<(NewerCopy, DatedCopy)> {
     found
 }
 
+/// Lists the files that no command removes, but for those that a rollback has made today's data again.
+fn list_given_up_files(run_dir: &Path) -> Vec<PathBuf> {
+    let journals = list_run_directories(run_dir).into_iter();
+    let states = journals.filter_map(|it| journal::read(&it.join(JOURNAL)).ok());
+    let mut files = list_lasting_files(run_dir);
+    for state in states.filter(State::is_rolling_back) {
+        let given_up = state.header().map(|it| format!("given-up-{}", it.run));
+        let is_returned = |file: &PathBuf| {
+            let name = file.file_name().unwrap_or_default().to_string_lossy();
+            given_up.as_ref().is_some_and(|it| name.starts_with(it))
+        };
+        files.retain(|it| !is_returned(it));
+    }
+    files
+}
+
 /// Lists the copies that are newer than a snapshot, the most advanced one first.
 ///
-/// It leaves out each whose writes are in one before it, or in a file that no command removes.
+/// It leaves out each whose writes are in one before it, or in a file that was given up.
 pub(crate) async fn list_newer_copies(ctx: &Context, snapshot: &Path) -> Result<Vec<NewerCopy>> {
     let (run_dir, snapshot) = (ctx.platform.run_dir().to_owned(), snapshot.to_owned());
     let moved = read_moved_stores(ctx).await;
@@ -136,7 +153,7 @@ pub(crate) async fn list_newer_copies(ctx: &Context, snapshot: &Path) -> Result<
         }
         copies.sort_by_key(|it| std::cmp::Reverse(it.1.contents.index));
         let given = DatedCopy::read(&snapshot)?;
-        let mut remaining = Remaining::read(&list_lasting_files(&run_dir));
+        let mut remaining = Remaining::read(&list_given_up_files(&run_dir));
         let mut newer = Vec::new();
         for (place, copy) in copies {
             if copy.is_newer_than(&given)? && !remaining.covers(&copy.contents, Descent::Earlier)? {
