@@ -137,14 +137,15 @@ pub fn current_branch(root: &Path) -> Option<String> {
 /// Refuses a checkout with changes: the commit would be made of files that are not in it. It also
 /// refuses one that lacks commits which were fetched already.
 pub fn check_is_current(root: &Path) -> Result<()> {
-    let top = git(root, &["rev-parse", "--show-toplevel"]);
-    if let Err(Error::Program { why, .. }) = top {
-        let root = root.display();
-        return Err(Error::Refused(format!(
-            "{root} is no Git checkout: {why}. Name yours with --repo. Without Git, see `baoctl docs other-tools`"
-        )));
-    }
-    let changed = git(root, &["status", "--porcelain", "--untracked-files=no"])?;
+    let changed = match git(root, &["status", "--porcelain", "--untracked-files=no"]) {
+        Err(Error::Program { why, .. }) => {
+            let root = root.display();
+            return Err(Error::Refused(format!(
+                "{root} is no Git checkout: {why}. Name yours with --repo. Without Git, see `baoctl docs other-tools`"
+            )));
+        }
+        listed => listed?,
+    };
     ensure!(
         changed.is_empty(),
         "{} has uncommitted changes: {}. Commit or stash them first",

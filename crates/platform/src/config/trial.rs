@@ -107,11 +107,13 @@ pub fn redirect(
 
 /// True if a scratch server runs without this setting, such as `telemetry.statsd_address`.
 pub fn is_left_out(setting: &str) -> bool {
+    let is_among =
+        |names: &[&str], name: &str| names.iter().any(|it| it.eq_ignore_ascii_case(name));
     let mut path = setting.split('.');
     match (path.next().unwrap_or_default(), path.next()) {
-        (TELEMETRY, Some(name)) => !OWN_METRICS.contains(&name),
-        ("plugin", kind) => kind != Some("kms"),
-        (name, _) => DISABLED.contains(&name),
+        (stanza, Some(name)) if is_among(&[TELEMETRY], stanza) => !is_among(&OWN_METRICS, name),
+        (stanza, kind) if is_among(&["plugin"], stanza) => kind != Some("kms"),
+        (name, _) => is_among(&DISABLED, name),
     }
 }
 
@@ -156,7 +158,8 @@ mod tests {
         let json = r#"{"telemetry": [{"usage_gauge_period": "1 day", "statsd_address": "a:1"}]}"#;
         let list = r#"telemetry = [{statsd_address = "a:1"}, {}]"#;
         let kept = &["telemetry.usage_gauge_period"][..];
-        for (text, kept) in [(hcl, kept), (json, kept), (list, &[])] {
+        let capitals = r#"Service_registration "kubernetes" { namespace = "a" }"#;
+        for (text, kept) in [(hcl, kept), (json, kept), (list, &[]), (capitals, &[])] {
             let trial = redirect(text, &[], TrialAccess::Port(8200), || Ok(9000)).unwrap();
             let list_names = |text: &str| {
                 let body = Object::parse(text).unwrap();

@@ -40,7 +40,7 @@ pub async fn check_next_start(
             let opened = open_on_scratch(ctx, copy, &change, file.has_auto_seal(), armed).await;
             let untried = changed.iter().filter(|it| is_left_out(it));
             let untried =
-                untried.map(|it| format!("{it} was not tried: it could reach other systems"));
+                untried.map(|it| format!("{it} was not tried: it acts outside the scratch server"));
             judge(opened.map(|it| it.warnings.into_iter().chain(untried).collect()))
         }
         Err(error) => Finding::unchecked(NEXT_START, error),

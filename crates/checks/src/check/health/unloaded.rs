@@ -25,7 +25,7 @@ impl HealthCheck<'_> {
         compared.retain(|it| !it.0.is_empty());
         compared.sort();
         let hint = if found.list.iter().any(|it| it.status == CheckStatus::Fail) {
-            "restart no member yet: one that is down may have failed on that change".to_owned()
+            "restart no member yet: that change may be why a check above fails".to_owned()
         } else {
             format!("{} tries that, and loads it", self.suggest("restart"))
         };
