@@ -234,9 +234,14 @@ MEASURED = $(BINARY:%=BAOCTL_BINARY=$(abspath $(BINARY)))
 bench: bao
 	$(MEASURED) cargo bench --locked $(ARGS)
 
-## The direct route beside a restart of the pod, as the median of RUNS on the test cluster. It needs root.
-bench-cluster: cluster-up
-	$(MEASURED) RUNS=$(or $(RUNS),5) cargo test --locked --profile $(or $(PROFILE),$(if $(BINARY),test,bench)) --test e2e -- full_direct_route_keeps
+## The direct route on the test cluster, beside a restart of the pod and beside the program of the commit BASELINE, as
+## the median of RUNS. It needs root.
+BASELINE ?= 62831938
+BASELINE_PROGRAM = .cache/baseline/$(BASELINE)/bin/baoctl
+.cache/baseline/%/bin/baoctl:
+	cargo install --locked --git file://$(CURDIR) --rev $* --root .cache/baseline/$* baoctl
+bench-cluster: $(BASELINE_PROGRAM) cluster-up
+	$(MEASURED) BAOCTL_BASELINE=$(abspath $(BASELINE_PROGRAM)) RUNS=$(or $(RUNS),5) cargo test --locked --profile $(or $(PROFILE),$(if $(BINARY),test,bench)) --test e2e -- full_direct_route_keeps
 
 ## Writes again what is generated from the program and committed.
 generated:

@@ -9,21 +9,24 @@ mod common;
 use std::fs::{self, File};
 use std::path::Path;
 use std::thread::{scope, sleep};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use common::by_hand::ByHand;
 use common::source::{CONSENT, Source, send};
 use common::usage::read_peak;
 use common::{NEWER_BAO, Table, Target, install};
 use itertools::Itertools;
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 const DIRECT: [&str; 2] = ["migrate-raft", "--runbook=migrate-raft-direct"];
 const LOSE_WRITES: [&str; 2] = ["rollback", "--lose-writes"];
+const AWAIT_VOTES: [&str; 2] = ["await-voters", "rejoin-members"];
 /// What `baoctl` adds to the stanza, so that new members vote sooner.
 const INTERVAL: &str = "autopilot_reconcile_interval = \"3s\"";
 /// The least size for which a command is to take half the time of the script.
 const LARGE: usize = 5000;
+const PEAK_MIB: f64 = 100.0;
 const WRITERS: usize = 8;
 
 fn main() {
@@ -118,19 +121,11 @@ fn measure_commands(figures: &mut Figures) -> f64 {
     let [repaired, restored] = recover_by_hand(&hand);
     source.lose_disks(&[1, 2]);
     let repair = ours(&["repair"]);
-    figures.add_goal("repair of a lost quorum", &repair, repaired);
-    figures.add("  script with a 3 s interval", &repair, tuned[1]);
-    let routes = [
-        ("restore", &[][..]),
-        ("restore, direct route", &["--runbook=restore-direct"]),
-    ];
-    for (name, flags) in routes {
-        clean_up();
-        source.lose_disks(&[0, 1, 2]);
-        let restore = ours(&[&["restore", &backup, "--lose-writes"], flags].concat());
-        figures.add_goal(name, &restore, restored);
-        figures.add("  script with a 3 s interval", &restore, tuned[2]);
-    }
+    figures.add_recovery("repair of a lost quorum", &repair, [repaired, tuned[1]]);
+    clean_up();
+    source.lose_disks(&[0, 1, 2]);
+    let restore = ours(&["restore", &backup, "--lose-writes"]);
+    figures.add_recovery("restore", &restore, [restored, tuned[2]]);
 
     let keys = path("keys.json");
     let changes: [(&[&str], &[&str]); 4] = [
@@ -164,6 +159,8 @@ fn recover_by_hand(hand: &ByHand) -> [f64; 2] {
 /// One command of `baoctl`.
 struct Timed {
     seconds: f64,
+    /// Seconds until the members vote. The comparison of their entries follows.
+    until_votes: Option<f64>,
     peak_mib: f64,
     /// The actions that took half a second or more.
     profile: String,
@@ -178,24 +175,29 @@ fn time(source: &Source, words: &[&str]) -> Timed {
     command
         .stderr(output.try_clone().expect("a file"))
         .stdout(output);
-    let (began, mut process) = (Instant::now(), command.spawn().expect("baoctl runs"));
+    let (began, mut process) = (Timestamp::now(), command.spawn().expect("baoctl runs"));
     while process.try_wait().expect("its state").is_none() {
         peak_mib = read_peak(process.id()).unwrap_or(peak_mib);
         sleep(Duration::from_millis(10));
     }
-    let seconds = began.elapsed().as_secs_f64();
+    let since_start = |time: Timestamp| time.duration_since(began).as_secs_f64();
+    let seconds = since_start(Timestamp::now());
     let output = fs::read_to_string(log).expect("its output");
     let has_passed = process.wait().expect("its exit code").success();
     assert!(has_passed, "{words:?}: {output}");
-    let describe = |line: &str| {
-        let event: Value = serde_json::from_str(line).ok()?;
-        let took = event["seconds"].as_f64().filter(|it| *it >= 0.5)?;
-        Some(format!("{} {took:.1}", event["action"].as_str()?))
+    let events = output.lines().flat_map(serde_json::from_str::<Value>);
+    let ends = Vec::from_iter(events.filter(|it| it["event"] == "action-finished"));
+    let describe = |end: &Value| {
+        let took = end["seconds"].as_f64().filter(|it| *it >= 0.5)?;
+        Some(format!("{} {took:.1}", end["action"].as_str()?))
     };
+    let awaits_votes = |end: &&Value| AWAIT_VOTES.iter().any(|it| end["action"] == *it);
+    let voted = ends.iter().rfind(awaits_votes);
     Timed {
         seconds,
+        until_votes: voted.and_then(|it| it["time"].as_str()?.parse().map(since_start).ok()),
         peak_mib,
-        profile: output.lines().filter_map(describe).join(", "),
+        profile: ends.iter().filter_map(describe).join(", "),
     }
 }
 
@@ -225,18 +227,30 @@ impl Figures {
         self.add_row(name, ours, theirs, (self.entries >= LARGE).then_some(goal));
     }
 
+    /// Adds a command beside the script with OpenBao's interval, and with that of `baoctl`.
+    fn add_recovery(&mut self, name: &str, ours: &Timed, [theirs, tuned]: [f64; 2]) {
+        self.add(name, ours, theirs);
+        let voted = ours.until_votes.expect("it waits for votes");
+        let goal = Target::below(voted / theirs, 0.5, "x");
+        let goal = (self.entries >= LARGE).then_some(goal);
+        self.table.row("  until three vote", voted, theirs, goal);
+        self.table
+            .row("  script with a 3 s interval", voted, tuned, None);
+    }
+
     fn add_row(&mut self, name: &str, ours: &Timed, theirs: f64, target: Option<Target>) {
         self.table.row(name, ours.seconds, theirs, target);
         if !name.starts_with(' ') {
             let (peak, profile) = (ours.peak_mib, &ours.profile);
+            let missed = if peak > PEAK_MIB { ", MISSED" } else { "" };
             self.details
-                .push(format!("  {name}: {peak:.0} MiB; {profile}"));
+                .push(format!("  {name}: {peak:.0} MiB{missed}; {profile}"));
         }
     }
 
     fn print(&self) {
         self.table.print();
-        println!("peak memory, target < 100 MiB; seconds of the longer actions");
+        println!("peak memory, target < {PEAK_MIB} MiB; seconds of the longer actions");
         println!("{}", self.details.join("\n"));
     }
 }

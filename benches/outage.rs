@@ -1,8 +1,8 @@
 //! Measures the outage of each runbook on real servers, as a client that writes all the time sees it.
 //!
 //! `ENTRIES=5000,100000` names the sizes, `RUNS=20` repeats each run 20 times, and `RUNBOOKS` names
-//! others to compare with `operator-migrate`. `BIG=1` adds 100,000 and 1,000,000 entries; the
-//! latter are compared with the former, and only by the direct route.
+//! others to compare with `operator-migrate`. From 100,000 entries on, the default is the direct
+//! route alone. `BIG=1` adds 1,000,000 entries, which are compared with 100,000.
 #![allow(
     missing_docs,
     clippy::expect_used,
@@ -53,10 +53,9 @@ fn main() {
         if is_big {
             "5000,100000,1000000"
         } else {
-            "5000"
+            "5000,100000"
         },
     );
-    let books = setting("RUNBOOKS", RUNBOOKS);
     let mut of_100_000 = None;
     for entries in sizes.split(',') {
         let source = Source::start(&common::bao(), &["--entries", entries]);
@@ -64,6 +63,8 @@ fn main() {
             print_growth(source.migrate(DIRECT), smaller);
             continue;
         }
+        let is_small = entries.parse::<u32>().expect("ENTRIES are numbers") < 100_000;
+        let books = setting("RUNBOOKS", if is_small { RUNBOOKS } else { DIRECT });
         let books = books.split(',').chain([BASELINE]);
         let mut of: BTreeMap<&str, Vec<Outage>> = books.map(|book| (book, Vec::new())).collect();
         // Alternates, so that a busy moment of the machine affects each.
@@ -78,7 +79,7 @@ fn main() {
         for book in of.keys().copied().filter(|it| *it != BASELINE) {
             let limit = match (book, entries) {
                 (DIRECT, "5000") => Some(0.3),
-                ("migrate-raft", "5000") => Some(3.3),
+                ("migrate-raft", "5000") => Some(1.5),
                 (DIRECT, "100000") => Some(0.1),
                 ("migrate-raft-fast", "100000") => Some(0.5),
                 _ => None,
@@ -93,7 +94,9 @@ fn main() {
         for (book, outages) in &of {
             print_details(book, outages);
         }
-        print_rollbacks(&source, entries, runs);
+        if is_small {
+            print_rollbacks(&source, entries, runs);
+        }
     }
 }
 

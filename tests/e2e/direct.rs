@@ -1,31 +1,53 @@
 //! Migration by a written store.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::time::{Duration, Instant};
 
 use crate::client::Client;
 use crate::cluster::wait_for;
 use crate::figures::Figures;
 use crate::migration::{RESUME, verify_migration};
-use crate::operator::{in_action, in_step};
+use crate::operator::{in_action, in_step, program};
 use crate::release::{Kind, PLAIN, Release};
 use crate::rollback::expect_rolled_back;
 
 pub const DIRECT: [&str; 3] = ["migrate-raft", "--runbook", "migrate-raft-direct"];
 
-/// The hook unseals each restarted voter afterwards. `RUNS` repeats it, for `make bench-cluster`.
+const WHOLE: &str = "whole command";
+
+/// The seconds of each run, by the name of a part.
+type Parts = BTreeMap<String, Vec<f64>>;
+
+/// The hook unseals each restarted voter afterwards.
+///
+/// For `make bench-cluster`, `RUNS` repeats it, `ENTRIES` names the size, and `BAOCTL_BASELINE` an
+/// earlier program that takes turns with this one.
 pub fn full_direct_route_keeps_each_acknowledged_write() -> Figures {
     let count = std::env::var("RUNS").map_or(1, |it| it.parse().unwrap());
-    let mut parts = BTreeMap::new();
-    let mut runs: Vec<_> = (0..count)
-        .map(|_| migrate_after_restart(&mut parts))
-        .collect();
+    let (mut parts, mut before, mut runs) = (Parts::new(), Parts::new(), Vec::new());
+    for _ in 0..count {
+        if let Some(baseline) = std::env::var_os("BAOCTL_BASELINE") {
+            migrate_after_restart(baseline, &mut before);
+        }
+        runs.push(migrate_after_restart(program(), &mut parts));
+    }
     runs.sort_by(|one, other| one.0.total_cmp(&other.0));
     let (more, figures) = runs[count / 2];
     println!("    more than a restart, median of {count}: {more:.2} s (target: 2 s)");
-    for (part, mut seconds) in parts {
+    let median = |of: &Parts, part: &str| {
+        let mut seconds = of.get(part)?.clone();
         seconds.sort_by(f64::total_cmp);
-        println!("      {part:<36} {:>6.2} s", seconds[seconds.len() / 2]);
+        Some(seconds[seconds.len() / 2])
+    };
+    for part in parts.keys() {
+        let seconds = median(&parts, part).unwrap();
+        let earlier = median(&before, part).map_or_default(|it| format!(", baseline {it:>6.2} s"));
+        println!("      {part:<36} {seconds:>6.2} s{earlier}");
+    }
+    if let Some(earlier) = median(&before, WHOLE) {
+        let ratio = median(&parts, WHOLE).unwrap() / earlier;
+        println!("    {WHOLE}: {ratio:.2} x the baseline (target: 0.5 x)");
     }
     figures
 }
@@ -33,14 +55,10 @@ pub fn full_direct_route_keeps_each_acknowledged_write() -> Figures {
 /// Also returns the seconds that a client waits longer than for a restart of the pod.
 ///
 /// Adds both waits, and the seconds of the command and of each action, to `parts`.
-fn migrate_after_restart(parts: &mut BTreeMap<String, Vec<f64>>) -> (f64, Figures) {
-    let release = Release::install(
-        "direct",
-        Kind {
-            entries: 5000,
-            ..PLAIN
-        },
-    );
+fn migrate_after_restart(program: OsString, parts: &mut Parts) -> (f64, Figures) {
+    let entries = std::env::var("ENTRIES").map_or(5000, |it| it.parse().unwrap());
+    let mut release = Release::install("direct", Kind { entries, ..PLAIN });
+    release.program = program;
     // The least that any route takes.
     let client = Client::start_for_timing(&release);
     release.restart_and_unseal();
@@ -54,7 +72,7 @@ fn migrate_after_restart(parts: &mut BTreeMap<String, Vec<f64>>) -> (f64, Figure
     let mut seconds = BTreeMap::from([
         ("client: restart".to_owned(), restart),
         ("client: move".to_owned(), gap),
-        ("whole command".to_owned(), whole),
+        (WHOLE.to_owned(), whole),
     ]);
     for event in &output.events {
         if let (Some(step), Some(action), Some(took)) = (

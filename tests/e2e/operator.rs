@@ -83,7 +83,7 @@ impl Release {
 
     pub fn command(&self, args: &[&str], work: &Path) -> Command {
         let secret = format!("{}:{}", self.kind.unseal_secret, self.kind.unseal_field);
-        let mut command = Command::new(program());
+        let mut command = Command::new(&self.program);
         command
             .args(args)
             .args(["--context", &self.context(), "--namespace", &self.namespace])

@@ -64,6 +64,8 @@ pub struct Release {
     ciphertext: String,
     /// A token that is not root.
     app_token: String,
+    /// The `baoctl` that the operator runs.
+    pub program: std::ffi::OsString,
     /// Variables for `baoctl`.
     pub variables: Vec<(&'static str, std::ffi::OsString)>,
     /// The operator's directory: a kubeconfig with the least Role, and the files of the run.
@@ -143,6 +145,7 @@ impl Release {
             cluster_id,
             ciphertext,
             app_token,
+            program: crate::operator::program(),
             variables: Vec::new(),
             directory: tempfile::tempdir().unwrap(),
         };
