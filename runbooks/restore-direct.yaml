@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../docs/runbook.schema.json
 #
 # Restores a Raft snapshot into a release whose members hold no data, by a written store as in migrate-raft-direct.yaml.
-# It needs no temporary cluster, so it also suits servers that unseal themselves.
+# `baoctl restore` follows it by default. It needs no temporary cluster, so it also suits servers that unseal themselves.
 version: 1
 name: restore-direct
 title: Raft snapshot to an empty release by a written store

@@ -10,7 +10,7 @@ use crate::migration::{FAST, RESUME};
 use crate::operator::{CommandOutput, in_action};
 use crate::release::{PLAIN, Release};
 
-/// Restores the snapshot on Raft by each route, with a kill and a rollback. Then does so on file storage.
+/// Restores the snapshot on Raft by each route, with a kill and a rollback. Then resumes each on file storage.
 pub fn full_snapshot_restores_a_lost_cluster() -> Figures {
     let release = Release::install("lost", PLAIN);
     release.run(&release.with_consent(&FAST)).expect(0);
@@ -54,12 +54,15 @@ pub fn full_snapshot_restores_a_lost_cluster() -> Figures {
     release.expect_hook_unseals();
     release.verify();
 
-    lose(&release);
-    crate::guard::lift(&release);
-    cluster().helm(&["rollback", release.kind.name, "1", "-n", &release.namespace]);
-    empty(&release, "file", &[release.member(0)]);
-    let output = release.run(&release.with_consent(&by_server)).expect(0);
-    restored(&release, &output);
+    for (command, action) in [(&by_server[..], "restore"), (&restore, "write-store")] {
+        lose(&release);
+        crate::guard::lift(&release);
+        cluster().helm(&["rollback", release.kind.name, "1", "-n", &release.namespace]);
+        empty(&release, "file", &[release.member(0)]);
+        kill(command, action);
+        let output = release.run(&release.with_consent(&RESUME)).expect(0);
+        restored(&release, &output);
+    }
     Figures::default()
 }
 

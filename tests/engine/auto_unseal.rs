@@ -31,11 +31,6 @@ fn source_with_auto_unseal_resumes_after_crash_at_any_point() {
     crash_everywhere(without_token, None, "started: seal-source");
 }
 
-#[test]
-fn restore_by_a_written_store_resumes_after_crash_at_any_point() {
-    crash_everywhere(|| Lab::lost_for("restore-direct"), None, "");
-}
-
 /// Kills the run at each point of the outage. Then the first member restarts, and a client writes if it serves.
 ///
 /// `then` gets the storage that has the write.

@@ -39,7 +39,7 @@ fn each_dropped_or_altered_entry_of_a_snapshot_is_named_before_the_restore() {
             (on_pebbledb.lab(), "init"),
             (Lab::beside_source(), "unseal"),
             (Lab::beside_cluster(), "unseal"),
-            (Lab::lost(), "unseal"),
+            (Lab::lost_with_temporary_cluster(), "unseal"),
         ] {
             let mut lab = run_until(lab, step).await;
             let whole = data_dir::unpack(&lab.path("run/final.snap")).unwrap();

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use baoctl_core::model::StorageKind;
 use baoctl_engine::{Error, RollbackOptions, RunOutcome, StepRange};
 
+use itertools::iproduct;
+
 use crate::scripted::{
     Consent, Fault, Faults, Lab, Mishap, ProcessEnd, RaftFiles, crash_everywhere, in_virtual_time,
     native, run_schedules, undisturbed,
@@ -12,6 +14,8 @@ use crate::scripted::{
 
 /// Part of the message about Raft files of another cluster.
 const NOT_CREATED: &str = "openbao-0 has Raft files that this run did not create";
+
+const ROUTES: [fn() -> Lab; 2] = [Lab::lost, Lab::lost_with_temporary_cluster];
 
 async fn run_process(lab: &Lab) -> ProcessEnd {
     lab.process(&Arc::new(Faults::none())).await
@@ -23,9 +27,14 @@ fn snapshot_restore_resumes_after_crash_at_any_point() {
 }
 
 #[test]
+fn restore_by_a_temporary_cluster_resumes_after_crash_at_any_point() {
+    crash_everywhere(Lab::lost_with_temporary_cluster, None, "");
+}
+
+#[test]
 fn snapshot_restore_resumes_after_crash_while_failed_restore_is_cleared() {
     crash_everywhere(
-        Lab::lost,
+        Lab::lost_with_temporary_cluster,
         Some(Mishap::LeaderDies),
         "openbao-0: snapshot-force",
     );
@@ -34,23 +43,25 @@ fn snapshot_restore_resumes_after_crash_while_failed_restore_is_cleared() {
 /// The release is still configured as that of the lost cluster.
 #[test]
 fn snapshot_restore_accepts_release_on_raft() {
-    let lab = Lab::lost();
-    lab.world().release.storage = StorageKind::Raft;
-    lab.world().release.replicas = 3;
-    in_virtual_time(async {
-        let ended = run_process(&lab).await;
-        assert!(ended.is_finished(), "{}", ended.message());
-        lab.check();
-    });
+    for lab in ROUTES.map(|create| create()) {
+        lab.world().release.storage = StorageKind::Raft;
+        lab.world().release.replicas = 3;
+        in_virtual_time(async {
+            let ended = run_process(&lab).await;
+            assert!(ended.is_finished(), "{}", ended.message());
+            lab.check();
+        });
+    }
 }
 
 /// The chart was installed again with its defaults. On `pebbledb` such a server already has a
 /// store.
 #[test]
 fn snapshot_restore_replaces_uninitialised_server() {
-    for storage in [StorageKind::File, StorageKind::Pebbledb] {
+    let routes = ROUTES.into_iter().zip(["switch", "init"]);
+    for (storage, (create, step)) in iproduct!([StorageKind::File, StorageKind::Pebbledb], routes) {
         let installed = || {
-            let lab = Lab::lost();
+            let lab = create();
             lab.world().source = storage;
             lab.world().release.storage = storage;
             lab.world().start("openbao-0").unwrap();
@@ -62,7 +73,7 @@ fn snapshot_restore_replaces_uninitialised_server() {
             assert!(ended.is_finished(), "{}", ended.message());
             lab.check();
 
-            let mut lab = installed().ranged(None, Some("init"));
+            let mut lab = installed().ranged(None, Some(step));
             assert!(matches!(
                 run_process(&lab).await,
                 ProcessEnd::Returned(Ok(RunOutcome::Reached(_)))
@@ -89,18 +100,34 @@ fn snapshot_restore_replaces_uninitialised_server() {
 /// A rollback leaves only Raft files that were moved aside, until clients may have been served.
 #[test]
 fn rollback_of_snapshot_restore_leaves_no_data() {
-    let points = undisturbed(Lab::lost, None);
     // The journal has the cutover before the Service opens: a hook may unseal the member for clients.
-    let last = points
-        .iter()
-        .rposition(|point| point == "before open the Service");
+    roll_back_everywhere(Lab::lost_with_temporary_cluster, |points| {
+        points
+            .iter()
+            .rposition(|it| it == "before open the Service")
+    });
+}
+
+#[test]
+fn rollback_of_restore_by_a_written_store_leaves_no_data() {
+    roll_back_everywhere(Lab::lost, |points| {
+        points
+            .iter()
+            .position(|it| it == "before openbao-0: unseal")
+    });
+}
+
+/// `find_cutover` returns the first point from which clients may have been served.
+fn roll_back_everywhere(create: fn() -> Lab, find_cutover: fn(&[String]) -> Option<usize>) {
+    let points = undisturbed(create, None);
+    let last = find_cutover(&points);
     let started = points
         .iter()
         .position(|point| point.contains("started: trial-restore"));
     let (started, served) = (started.unwrap(), last.unwrap());
     run_schedules(started..points.len(), &points, |point| {
         in_virtual_time(async {
-            let mut lab = Lab::lost();
+            let mut lab = create();
             lab.process(&Arc::new(Faults::at(point, Fault::Crash)))
                 .await;
             lab.rollback = Some(RollbackOptions::default());
@@ -109,16 +136,6 @@ fn rollback_of_snapshot_restore_leaves_no_data() {
                     lab.check_rolled_back();
                 }
                 ProcessEnd::Returned(Err(Error::CannotRollBack { .. })) if point >= served => {
-                    lab.rollback = Some(RollbackOptions {
-                        lose_writes: true,
-                        ..RollbackOptions::default()
-                    });
-                    let ended = run_process(&lab).await;
-                    let refused = matches!(
-                        ended,
-                        ProcessEnd::Returned(Err(Error::CannotRollBack { .. }))
-                    );
-                    assert!(refused, "{}", ended.message());
                     lab.rollback = None;
                     assert!(run_process(&lab).await.is_finished());
                     lab.check();
@@ -130,14 +147,17 @@ fn rollback_of_snapshot_restore_leaves_no_data() {
     });
 }
 
-/// Stopped members do not show what they served.
+/// Stopped members do not show what they served, and no flag gives a restore old data to return to.
 #[test]
 fn rollback_refuses_stopped_cluster_that_served() {
     let mut lab = Lab::lost();
     in_virtual_time(async {
         assert!(run_process(&lab).await.is_finished());
         lab.world().restart_all(false);
-        lab.rollback = Some(RollbackOptions::default());
+        lab.rollback = Some(RollbackOptions {
+            lose_writes: true,
+            ..RollbackOptions::default()
+        });
         let ended = run_process(&lab).await;
         let refused = matches!(
             ended,
@@ -149,7 +169,7 @@ fn rollback_refuses_stopped_cluster_that_served() {
 
 /// Creates a release whose configuration says Raft while one member still runs on file storage.
 fn mismatched_release() -> Lab {
-    let lab = Lab::lost();
+    let lab = Lab::lost_with_temporary_cluster();
     lab.world().start("openbao-0").unwrap();
     lab.world().release.storage = StorageKind::Raft;
     lab.world().release.replicas = 3;

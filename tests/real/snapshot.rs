@@ -167,15 +167,24 @@ fn full_snapshot_is_rehearsed_and_restores_a_lost_cluster() {
 
     // The cluster is lost, and the restore is killed. Another machine has the snapshot at another
     // path.
-    wait(own.platform().kill_all()).unwrap();
-    for member in own.platform().members() {
-        let data = own.work().join("nodes").join(member).join("data");
-        fs::remove_dir_all(data).unwrap();
-    }
-    let mut run = own.start(&restore);
-    run.until_action("restore", "write-store");
-    run.signal(SIGKILL);
-    assert_eq!(run.end(), -SIGKILL);
+    let lose_and_kill = |command: &[&str], action| {
+        wait(own.platform().kill_all()).unwrap();
+        for member in own.platform().members() {
+            let data = own.work().join("nodes").join(member).join("data");
+            fs::remove_dir_all(data).unwrap();
+        }
+        let mut run = own.start(command);
+        run.until_action("restore", action);
+        run.signal(SIGKILL);
+        assert_eq!(run.end(), -SIGKILL);
+    };
+    lose_and_kill(
+        &[&restore[..], &["--runbook=restore-snapshot"]].concat(),
+        "restore",
+    );
+    own.run(&RESUME).expect_code(0);
+    cluster.assert_data(own);
+    lose_and_kill(&restore, "write-store");
     let moved = own.path("moved.snap");
     fs::rename(&cluster.snapshot, &moved).unwrap();
     fs::remove_file(own.work().join("run/final.snap")).unwrap();

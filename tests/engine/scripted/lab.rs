@@ -133,11 +133,15 @@ impl Lab {
 
     /// Creates a lab whose Raft cluster was lost, with its snapshot.
     pub fn lost() -> Self {
+        Self::lost_for("restore-direct")
+    }
+
+    /// Creates such a lab in which a temporary cluster restores the snapshot.
+    pub fn lost_with_temporary_cluster() -> Self {
         Self::lost_for("restore-snapshot")
     }
 
-    /// Creates such a lab for this runbook.
-    pub fn lost_for(runbook: &str) -> Self {
+    fn lost_for(runbook: &str) -> Self {
         let mut lab = Self::new(runbook, (1, 1));
         *lab.world() = World::lost(lab.directory.path());
         let path = lab.path("nightly.snap");
