@@ -69,6 +69,7 @@ impl<T: Copy> KeyIndex<T> {
             // Without the address space, the buffers grow as usual.
             let _ = self.rows.try_reserve(MAPPED / size_of::<Row<T>>());
             let _ = self.names.try_reserve(MAPPED);
+            let _ = self.directories.try_reserve(MAPPED);
         }
         let (directory, name) = split(key);
         if let Some(last) = self.rows.last() {
