@@ -91,7 +91,7 @@ impl DigestList {
     }
 
     /// Reads a source to its end.
-    pub(super) fn collect(source: &mut dyn DigestSource) -> Result<Self> {
+    pub fn collect(source: &mut dyn DigestSource) -> Result<Self> {
         let mut list = Self::default();
         let mut key = String::new();
         while let Some(digest) = source.next_digest(&mut key)? {

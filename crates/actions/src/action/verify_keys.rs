@@ -10,6 +10,7 @@ use super::support::keys::current_keys;
 use super::support::opening::{is_closed_to, read_member, read_members, save_member};
 use super::support::rolling::{await_spokesman, await_write, has_remote_voters, start_and_open};
 use super::support::rotation::find_new_shares;
+use super::support::run_files::LEADER_SNAPSHOT;
 use super::support::trial::{TrialData, test_seal};
 use baoctl_checks::check::{RETIRED_KEY, SealedSums, SnapshotFile};
 use baoctl_core::files::remove_file;
@@ -154,17 +155,21 @@ impl<'a> Verification<'a> {
             Ok(it) => self.open_with_shares(member, it).await,
             Err(error) => Err(error),
         };
-        remove_file(&self.ctx.file(CLUSTER_SNAPSHOT))?;
+        for file in [LEADER_SNAPSHOT, CLUSTER_SNAPSHOT] {
+            remove_file(&self.ctx.file(file))?;
+        }
         verified
     }
 
     /// Lets a new server open the snapshot. Members with the same stored keys need no second one.
-    async fn open_with_seal(&mut self, member: &str, file: SnapshotFile) -> Result<()> {
+    async fn open_with_seal(&mut self, member: &str, mut file: SnapshotFile) -> Result<()> {
         if self.opened_by_seal.as_deref() == Some(file.stored_keys()) {
             self.opened.push(member.to_owned());
             return Ok(());
         }
-        let file = save_member(self.ctx, member, &self.keys).await?;
+        if !file.path.is_file() {
+            file = save_member(self.ctx, member, &self.keys).await?;
+        }
         let (ctx, stored) = (self.ctx, file.stored_keys().to_vec());
         let snapshot = file.to_snapshot();
         let opened = if ctx.inputs.request.is_some() {

@@ -38,7 +38,7 @@ impl Meter for SilentMeter {
 pub type SharedMeter = Arc<dyn Meter>;
 
 /// A shorter wait is not worth a line.
-pub const SHORT_WAIT: Duration = Duration::from_secs(1);
+const SHORT_WAIT: Duration = Duration::from_secs(1);
 
 tokio::task_local! {
     /// The meter of the running action. Any call of a platform may wait, and few take a meter.
@@ -52,11 +52,17 @@ pub async fn show_waits<T>(meter: SharedMeter, action: impl Future<Output = T>) 
 
 /// Names what the running action waits for, unless the wait is short.
 pub async fn name_wait<T>(what: String, wait: impl Future<Output = T>) -> T {
+    // Commands that run no action have no meter.
+    let tell = || RUNNING.try_with(|it| it.waiting(&what)).unwrap_or_default();
+    tell_of_long_wait(tell, wait).await
+}
+
+/// Calls `tell` once, unless the wait is short.
+pub async fn tell_of_long_wait<T>(tell: impl FnOnce(), wait: impl Future<Output = T>) -> T {
     let mut wait = pin!(wait);
     if let Ok(result) = tokio::time::timeout(SHORT_WAIT, &mut wait).await {
         return result;
     }
-    // Commands that run no action have no meter.
-    let _ = RUNNING.try_with(|meter| meter.waiting(&what));
+    tell();
     wait.await
 }

@@ -15,7 +15,7 @@ pub use blocking::spawn_blocking;
 pub use cluster_address::{ClusterAddress, strip_scheme};
 pub use counted::counted;
 pub use invocation::{CALLER, Invocation, KeysUse, Reach, RemoteCaller, Syntax, UNTIL_ACTION};
-pub use meter::{Meter, SHORT_WAIT, SharedMeter, SilentMeter, Unit, name_wait, show_waits};
+pub use meter::{Meter, SharedMeter, SilentMeter, Unit, name_wait, show_waits, tell_of_long_wait};
 pub use remark::{Remark, RemarkKind};
 pub use remedy::Remedy;
 pub use run::{

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use itertools::Itertools;
 use jiff::Timestamp;
-use tokio::time::timeout;
 
 use super::lost_writes::export_new_cluster;
 use super::return_point::find_snapshot;
@@ -13,7 +12,7 @@ use super::source::read_manifest;
 use crate::action::prelude::*;
 use baoctl_core::files::remove_file;
 use baoctl_core::journal::LostWrites;
-use baoctl_core::model::SHORT_WAIT;
+use baoctl_core::model::tell_of_long_wait;
 use baoctl_platform::name_some;
 use baoctl_storage::SourceState;
 use baoctl_storage::barrier::credentials::{Credentials, StoredLease, is_lease};
@@ -42,17 +41,10 @@ fn count_by_mount<'a>(leases: impl Iterator<Item = &'a StoredLease>) -> Option<S
 ///
 /// A question that flags answer does not show its lines.
 pub async fn warn_of_outage(ctx: &Context, seconds: Option<f64>) -> Option<String> {
-    let mut count = Box::pin(describe_ending_leases(ctx, seconds?));
+    let count = Box::pin(describe_ending_leases(ctx, seconds?));
     // No action runs, whose line could name the wait.
-    let line = if let Ok(line) = timeout(SHORT_WAIT, &mut count).await {
-        line
-    } else {
-        ctx.note(
-            Level::Info,
-            "counting the leases that end during the outage",
-        );
-        count.await
-    };
+    let what = "counting the leases that end during the outage";
+    let line = tell_of_long_wait(|| ctx.note(Level::Info, what), count).await;
     line.inspect(|line| ctx.note(Level::Warn, line))
 }
 

@@ -54,9 +54,9 @@ pub async fn read_member(ctx: &Context, member: &str, keys: &Keys) -> Result<Sna
     read
 }
 
-/// Reads a snapshot of each member, and keeps no file.
+/// Reads a snapshot of each member. The caller removes that of the first, [`LEADER_SNAPSHOT`].
 ///
-/// The first is the leader. It takes longest, so the others are read meanwhile, one at a time.
+/// The leader takes longest, so the others are read meanwhile, one at a time.
 pub async fn read_members(
     ctx: &Context,
     members: &[String],
@@ -65,11 +65,7 @@ pub async fn read_members(
     let Some((leader, followers)) = members.split_first() else {
         return Vec::new();
     };
-    let read_leader = async {
-        let read = save_member_as(ctx, leader, keys, LEADER_SNAPSHOT).await;
-        remove_file(&ctx.file(LEADER_SNAPSHOT))?;
-        read
-    };
+    let read_leader = save_member_as(ctx, leader, keys, LEADER_SNAPSHOT);
     let read_followers = async {
         let (silent, mut files) = (without_meter(ctx), Vec::new());
         for member in followers {

@@ -123,11 +123,9 @@ impl StoreDigests {
 
     /// Saves the list as a file, and returns the number of its entries.
     pub async fn save(&self, to: PathBuf) -> Result<u64> {
-        let mut file = self.file.clone();
+        let mut digests = self.open()?;
         blocking(move || -> Result<u64> {
-            let rewound = file.rewind();
-            rewound.map_err(file_error("write", &to))?;
-            let list = DigestList::read_from(BufReader::new(file))?;
+            let list = DigestList::collect(&mut digests)?;
             list.save(&to)?;
             Ok(list.len() as u64)
         })
