@@ -1,5 +1,5 @@
 # Two commands do all the set-up: `make rehearse` and `make test`.
-.PHONY: promtool bench-cluster mutants explore myhostname encryption moto etcd postgresql consul conda kustomize helm install dist fuzz rehearse check nextest test test-more test-root test-full test-tools e2e-tools drawn draw draw-short draw-e2e lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
+.PHONY: promtool bench-cluster bench-host mutants explore myhostname encryption moto etcd postgresql consul conda kustomize helm install dist fuzz rehearse check nextest test test-more test-root test-full test-tools e2e-tools drawn draw draw-short draw-e2e lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
 
 BAO := .cache/bao/2.6.2/bao
 # Serves from `pebbledb`, which 2.6 does not have, and not from `file`.
@@ -235,13 +235,18 @@ bench: bao
 	$(MEASURED) cargo bench --locked $(ARGS)
 
 ## The direct route on the test cluster, beside a restart of the pod and beside the program of the commit BASELINE, as
-## the median of RUNS. It needs root.
+## the median of RUNS. Then each command, once. ENTRIES names the size. It needs root.
 BASELINE ?= 62831938
 BASELINE_PROGRAM = .cache/baseline/$(BASELINE)/bin/baoctl
 .cache/baseline/%/bin/baoctl:
 	cargo install --locked --git file://$(CURDIR) --rev $* --root .cache/baseline/$* baoctl
 bench-cluster: $(BASELINE_PROGRAM) cluster-up
-	$(MEASURED) BAOCTL_BASELINE=$(abspath $(BASELINE_PROGRAM)) RUNS=$(or $(RUNS),5) cargo test --locked --profile $(or $(PROFILE),$(if $(BINARY),test,bench)) --test e2e -- full_direct_route_keeps
+	$(MEASURED) BAOCTL_BASELINE=$(abspath $(BASELINE_PROGRAM)) RUNS=$(or $(RUNS),5) $(TIMED_TEST) --test e2e -- --test-threads=1 $(or $(ARGS),full_direct_route_keeps full_each_command_is_timed)
+TIMED_TEST = cargo test --locked --profile $(or $(PROFILE),$(if $(BINARY),test,bench))
+
+## Each command on a host with systemd, beside a script, with ENTRIES entries. It needs root.
+bench-host: bao
+	$(MEASURED) $(TIMED_TEST) --test host -- --nocapture full_each_command_is_timed
 
 ## Writes again what is generated from the program and committed.
 generated:

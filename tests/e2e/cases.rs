@@ -139,6 +139,7 @@ pub const SHARED: &[Case] = cases![
     rules::full_release_moves_under_limits_quotas_a_policy_and_a_login_that_expires,
     rules::full_rolling_update_of_manifests_ends_with_the_switch_and_returns_with_the_rollback,
     terminal::full_answers_alone_move_a_release_and_resume_it,
+    timing::full_each_command_is_timed,
     trial::full_trial_refuses_members_that_form_no_cluster,
     trial::full_unsealer_and_secret_without_the_key_are_refused_by_the_checks,
     trial::full_trial_refuses_a_missing_token_then_joins_by_the_service_name,

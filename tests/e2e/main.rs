@@ -52,6 +52,7 @@ mod rules;
 mod scale;
 mod shapes;
 mod terminal;
+mod timing;
 mod token_client;
 mod trial;
 mod unsealed_source;

@@ -27,7 +27,7 @@ pub fn damage_store(release: &Release, member: &str) {
 }
 
 /// Deletes the volumes of all members but the leader, which has applied each acknowledged write.
-fn lose_followers(release: &Release) {
+pub fn lose_followers(release: &Release) {
     let leads = |it: &String| release.health_status(it) == Some(200);
     let (leader, lost): (Vec<_>, Vec<_>) = release.members().into_iter().partition(leads);
     assert_eq!(lost.len(), 2);

@@ -164,7 +164,8 @@ impl Container {
     pub fn boot(name: &str, options: &[&str]) -> Self {
         let name = unique(name);
         // `--host` can put another program into /usr/local/bin.
-        let baoctl = format!("--volume={BAOCTL}:/usr/local/sbin/baoctl:ro");
+        let program = std::env::var("BAOCTL_BINARY").unwrap_or(BAOCTL.to_owned());
+        let baoctl = format!("--volume={program}:/usr/local/sbin/baoctl:ro");
         let own = ["podman", "run", "--detach", "--systemd=always"];
         let more = [
             "--entrypoint=/lib/systemd/systemd",

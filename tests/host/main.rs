@@ -21,6 +21,7 @@ mod restore;
 mod rolling;
 mod starts;
 mod terminal;
+mod timing;
 mod unit;
 mod unit_faults;
 
