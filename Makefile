@@ -63,7 +63,7 @@ endif
 	install -m 644 completions/_baoctl $(SHARE)/zsh/site-functions/_baoctl
 	install -m 644 completions/baoctl.fish $(SHARE)/fish/vendor_completions.d/baoctl.fish
 
-## A tarball and on Linux a Debian package, with their checksums, in dist/. On Linux the program is static.
+## A tarball and on Linux a Debian package and an image, with their checksums, in dist/. On Linux the program is static.
 STATIC := $(if $(filter Linux,$(shell uname -s)),-C target-feature=+crt-static)
 dist picture: PROFILE ?= release
 dist:

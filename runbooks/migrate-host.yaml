@@ -3,6 +3,7 @@
 # Moves the server of one machine from file storage to one Raft voter: a systemd unit or a container.
 # baoctl writes the data as a Raft store beside it, as in migrate-raft-direct.yaml. So the server never runs empty, and a
 # script that unseals it at its start finds the data that its key opens.
+# With --config baoctl starts no server, and leaves out the actions that need one.
 version: 1
 name: migrate-host
 title: File storage to Raft on the same machine
@@ -26,7 +27,7 @@ steps:
       - preview-switch: {}
 
   - id: switch
-    title: Seal and stop the server, copy its data and switch its configuration to Raft
+    title: End all writes, copy the data and switch the configuration to Raft
     rollback: possible until `baoctl cleanup`, without data loss
     actions:
       - suspend-automation: {}
@@ -38,8 +39,8 @@ steps:
       - switch-to-raft: {}
 
   - id: migrate
-    title: Write the data as a Raft store, start on it and unseal
-    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
+    title: Write the data as a Raft store, and give it to the server
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--export`, or on a host `--keep-writes`
     actions:
       - write-store: {}
       - replace-source: {}
@@ -50,7 +51,7 @@ steps:
 
   - id: verify
     title: Compare every entry with the source
-    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--export`, or on a host `--keep-writes`
     actions:
       - await-voters: {}
       - compare-configuration: {}
@@ -58,6 +59,6 @@ steps:
 
   - id: finish
     title: Resume the suspended automation
-    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--export`, or on a host `--keep-writes`
     actions:
       - resume-automation: {}

@@ -1,4 +1,4 @@
-# Builds the packages of a tag, and attaches them to a draft of its release.
+# Builds the packages of a tag, attaches them to a draft of its release, and publishes its image.
 name: release
 
 on:
@@ -40,3 +40,26 @@ jobs:
         run: |
           sha256sum baoctl* >SHA256SUMS
           gh release create "$GITHUB_REF_NAME" --draft --verify-tag --generate-notes baoctl* SHA256SUMS
+
+  image:
+    needs: build
+    runs-on: ubuntu-24.04
+    permissions:
+      packages: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          merge-multiple: true
+      - env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          image=ghcr.io/${GITHUB_REPOSITORY,,}:$version
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          for machine in amd64 arm64; do
+            docker load --input "baoctl-$version-image-$machine.tar"
+            docker tag "baoctl:$version" "$image-$machine"
+            docker push "$image-$machine"
+          done
+          docker manifest create "$image" "$image-amd64" "$image-arm64"
+          docker manifest push "$image"

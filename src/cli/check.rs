@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::args::{OutputArgs, RepositoryArgs, RunbookArgs, SnapshotArgs, add_cluster_id};
 use super::keys::KeysArgs;
+use super::offline::{OfflineWork, find_work};
 use super::reads::{choose_reads, keep_reads};
 use super::target::TargetArgs;
 use crate::session::{
@@ -64,6 +65,10 @@ pub struct Args {
 }
 
 pub(super) async fn run(mut args: Args) -> Result<Exit> {
+    let work = Box::pin(find_work(&args.target, &args.output)).await?;
+    if matches!(work, OfflineWork::Nothing) {
+        return Ok(Exit::Done);
+    }
     let named = args.runbook.runbook.as_deref();
     let runbook = if args.vault.is_some() {
         load_runbook_of(RunKind::Vault, named)?
@@ -100,7 +105,10 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     unshown.inputs.history.clone_from(&history);
     unshown.observe_auto_seal().await;
     // The preflight checks report what cannot be read.
-    if !names_run && Box::pin(check::has_moved(&unshown)).await.unwrap_or(false) {
+    if !names_run
+        && !unshown.is_offline()
+        && Box::pin(check::has_moved(&unshown)).await.unwrap_or(false)
+    {
         let output = args.output.open_in_detail();
         let mut ctx = session.create_context(output.observer());
         ctx.inputs.history = history;

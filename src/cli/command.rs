@@ -9,12 +9,14 @@ use clap::{ArgMatches, CommandFactory, FromArgMatches, Parser, Subcommand};
 use super::args::OutputArgs;
 use super::command_line;
 use super::help::shorten_help;
+use super::install;
 use super::run::ON_RAFT;
 use super::target::RELEASE;
 use super::{
     attach, backup, check, cleanup, completions, docs, history, hosts, interview, join, land, man,
-    migrate_raft, migrate_seal, migrate_vault, refused, rehearse, repair, report, reseed, restart,
-    restore, resume, rollback, rotate_keys, runbook, scale, snapshot, status, upgrade, watch,
+    migrate_raft, migrate_seal, migrate_vault, offline, refused, rehearse, repair, report, reseed,
+    restart, restore, resume, rollback, rotate_keys, runbook, scale, snapshot, status, upgrade,
+    watch,
 };
 use crate::attach::{can_ask, is_run_process};
 use crate::session::{Exit, OrExit, Result, stop_on_signal};
@@ -33,6 +35,9 @@ Examples:
   # The same commands rescue a server that has stopped with `unknown storage type file`
   baoctl migrate-raft --context prod -n vault
   sudo baoctl migrate-raft --platform host --keys-file keys.json
+
+  # Move the data of a stopped server where it lies, without root: in Compose, Podman or a pod
+  baoctl migrate-raft --config /openbao/config
 
   # Continue after a failure or Ctrl-C, or return to the old storage
   baoctl resume --context prod -n vault
@@ -76,6 +81,7 @@ fn is_useless(command: &str, flag: &str) -> bool {
         "accept" => !ACCEPTING.contains(&command),
         "host" => reach != Some(Reach::Hosts),
         "unit" | "container" => reach == Some(Reach::NoHost),
+        "config" => !offline::COMMANDS.contains(&command),
         "platform" => ["join", "migrate-vault", "land"].contains(&command),
         "keys_file" | "keys_command" | "keys_fd" | "ask_keys" => {
             ["status", "history", "report", "attach", "watch"].contains(&command)
@@ -88,7 +94,7 @@ fn is_useless(command: &str, flag: &str) -> bool {
 }
 
 /// The commands by task, in the order of `baoctl --help`.
-const TASKS: [(&str, &[&str]); 8] = [
+const TASKS: [(&str, &[&str]); 9] = [
     (
         "Migrate",
         &[
@@ -118,6 +124,7 @@ const TASKS: [(&str, &[&str]); 8] = [
     ("Data", &["backup", "snapshot"]),
     ("Write runbooks", &["runbook"]),
     ("Help", &["docs", "man", "completions"]),
+    ("Containers", &["install"]),
 ];
 
 /// Move an OpenBao server from file storage to a Raft cluster, without losing data.
@@ -159,6 +166,7 @@ enum Command {
     Completions(completions::Args),
     Man(man::Args),
     Docs(docs::Args),
+    Install(install::Args),
 }
 
 /// Parses the command line, runs the command and prints its error.
@@ -283,6 +291,7 @@ impl Command {
 
 /// Runs a command. At a terminal it first asks for a target that is missing.
 fn launch(command: Command, matches: &ArgMatches) -> Result<Exit> {
+    offline::check_command(matches)?;
     if !can_ask() {
         return run(command);
     }
@@ -327,6 +336,7 @@ fn run(command: Command) -> Result<Exit> {
         Command::Completions(args) => completions::run(&args, &mut command_line()),
         Command::Man(args) => man::run(&args, command_line()),
         Command::Docs(args) => docs::run(&args),
+        Command::Install(args) => install::run(&args),
         Command::Runbook(args) => runbook::run(args),
         Command::Snapshot(args) => snapshot::run(&args),
         Command::Report(args) => report::run(args),

@@ -12,13 +12,14 @@ macro_rules! topics {
 }
 
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 51] = topics![
+const TOPICS: [(&str, &str); 52] = topics![
     "whole-way" "guide/whole-way.md",
     "terminal" "guide/at-a-terminal.md",
     "platforms" "platforms.md",
     "rehearse" "guide/rehearse.md",
     "kubernetes" "guide/migrate-on-kubernetes.md",
     "hosts" "guide/migrate-on-a-host.md",
+    "containers" "guide/migrate-in-a-container.md",
     "auto-unseal" "guide/auto-unseal.md",
     "vault" "guide/migrate-from-vault.md",
     "other-storages" "guide/other-storages.md",

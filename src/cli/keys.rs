@@ -94,7 +94,13 @@ impl KeysArgs {
         } else {
             None
         };
-        let (keys, file) = (self.read(status).await?, self.lasting_file());
+        let keys = if self.ask_keys && target.platform.is_offline() {
+            // No server is asked.
+            Some(Keys::of_shares(ask_shares(None).await?))
+        } else {
+            self.read(status).await?
+        };
+        let file = self.lasting_file();
         own.keys = keys.filter(|_| file.is_none());
         own.cli_token = CliToken::find();
         own.inputs.keys_flag = self.flag_to_repeat().map(str::to_owned);
@@ -193,17 +199,22 @@ pub(super) async fn observe_status(platform: &dyn Platform) -> Option<SealStatus
     status.await.ok()?.ok()
 }
 
-/// Asks for as many shares as the server needs, and for a token.
-///
-/// A server that is down does not say how many, and has no token to check.
-async fn ask_holders(status: Option<SealStatus>) -> Result<Keys> {
-    let count = |it: &SealStatus| if it.recovery_seal { 0 } else { it.t.max(1) };
-    let needed = status.as_ref().map(count);
+fn count_needed(status: &SealStatus) -> u32 {
+    if status.recovery_seal {
+        0
+    } else {
+        status.t.max(1)
+    }
+}
+
+/// Asks for as many shares as the server needs. One that is down does not say how many.
+async fn ask_shares(status: Option<&SealStatus>) -> Result<Vec<SecretString>> {
+    let needed = status.map(count_needed);
     let prompt = Prompt::new();
     let mut shares: Vec<SecretString> = Vec::new();
     while needed.is_none_or(|needed| shares.len() < needed as usize) {
         let number = shares.len() + 1;
-        let label = match &status {
+        let label = match status {
             Some(status) => format!("unseal share {number} of {} ({} exist)", status.t, status.n),
             None => format!("unseal share {number}, or Enter after the last one"),
         };
@@ -221,14 +232,23 @@ async fn ask_holders(status: Option<SealStatus>) -> Result<Keys> {
             (typed.count_distinct_shares() < number)
                 .then(|| "that share was typed before".to_owned())
         };
-        let threshold = status.as_ref().map_or(0, count);
+        let threshold = needed.unwrap_or_default();
         if let Some(why) = typed.find_bad_share(threshold).or_else(repeated) {
             shares.pop();
             ui::print_note(&format!("  {why}. Type it again; Escape cancels"));
         }
     }
+    Ok(shares)
+}
+
+/// Asks for the shares, and for a token. A server that is down has no token to check.
+async fn ask_holders(status: Option<SealStatus>) -> Result<Keys> {
+    let (shares, needed) = (
+        ask_shares(status.as_ref()).await?,
+        status.as_ref().map(count_needed),
+    );
     let other = CliToken::find().map(|it| format!("token, or Enter for that of {}", it.origin));
-    let token = prompt
+    let token = Prompt::new()
         .read_secret(other.as_deref().unwrap_or("token"))
         .await;
     let may_be_empty = needed.is_none_or(|it| it == 0) || other.is_some();

@@ -28,6 +28,9 @@ Examples:
   # The server of this machine, in systemd or a container
   sudo baoctl migrate-raft --platform host --keys-file keys.json
 
+  # A stopped server, from a container of its own image: no root, and the command can be repeated
+  baoctl migrate-raft --config /openbao/config
+
   # Show each call, change nothing
   baoctl migrate-raft --context prod -n vault --dry-run
 
@@ -75,5 +78,5 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         .as_ref()
         .map_or(RunKind::Migrate, |_| RunKind::Vault);
     args.start.target.vault = args.source;
-    args.start.start(kind, inputs).await
+    args.start.start_migration(kind, inputs).await
 }

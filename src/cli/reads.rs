@@ -48,7 +48,9 @@ async fn plan_reads(
     let inherited = inherit_reads(target, chain).await;
     let has_services = inherited.as_ref().is_some_and(|it| it.services.is_some());
     let is_single = wanted.members == 1 && !wanted.joins;
-    if wanted.allows_standby_reads || has_services || is_single && is_on_raft(target).await {
+    // The operator may have to make the change by hand, and no machine joins an offline server.
+    let is_alone = is_single && (target.platform.is_offline() || is_on_raft(target).await);
+    if wanted.allows_standby_reads || has_services || is_alone {
         return Ok(inherited);
     }
     let mut reads = ConsistentReads {

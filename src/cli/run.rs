@@ -11,6 +11,7 @@ use super::args::{
 use super::backup::resume_schedule;
 use super::command_line::print_command;
 use super::interview::{KeysNeed, ask_route};
+use super::offline::{OfflineWork, find_work};
 use super::reads::choose_reads;
 use super::target::{PlatformKind, TargetArgs};
 use crate::attach::Host;
@@ -57,6 +58,26 @@ impl StartArgs {
     /// Returns the output, unless it is a dry run.
     pub(super) fn live_output(&self) -> Option<OutputArgs> {
         (!self.dry_run).then(|| self.run.output.clone())
+    }
+
+    /// Starts a migration. With `--config` it continues one that is unfinished, and skips one that is done.
+    pub(super) async fn start_migration(self, kind: RunKind, own: RunInputs) -> Result<Exit> {
+        match Box::pin(find_work(&self.target, &self.run.output)).await? {
+            OfflineWork::Nothing => Ok(Exit::Done),
+            OfflineWork::Resume if !self.dry_run => {
+                let options = RunOptions {
+                    range: self.steps.range(),
+                    ..RunOptions::default()
+                };
+                let run = ReopenArgs {
+                    target: self.target,
+                    from_cluster: false,
+                    run: self.run,
+                };
+                run.reopen(RunCommand::Resume, options).await
+            }
+            OfflineWork::Start | OfflineWork::Resume => self.start(kind, own).await,
+        }
     }
 
     /// Names the server of this machine. Refuses flags of a release on Kubernetes.

@@ -78,7 +78,7 @@ async fn survey_cluster(target: &OpenTarget, chain: &Chain) -> Option<Survey> {
         .find_unfinished()
         .is_some_and(|it| it.replaces_data() && !it.can_wait());
     let is_on_raft = target.platform.release().await.ok()?.storage == StorageKind::Raft;
-    if is_moving || !is_on_raft && !is_set_back(&ctx).await.ok()? {
+    if is_moving || ctx.is_offline() || !is_on_raft && !is_set_back(&ctx).await.ok()? {
         return None;
     }
     let mut survey = Survey::observe(&ctx, None, MOMENT).await.ok()?;
@@ -114,6 +114,12 @@ async fn judge_source(
     members: &[MemberStatus],
     closed_services: &std::result::Result<Vec<String>, String>,
 ) -> (bool, String) {
+    if target.platform.is_offline() {
+        return (
+            false,
+            "with --config, baoctl does not see whether the server runs".to_owned(),
+        );
+    }
     let others = match &target.source {
         Some(source) => observe_members(source.as_ref()).await,
         None => Vec::new(),
@@ -390,6 +396,9 @@ fn print_text(target: &OpenTarget, status: &Status) {
             let resume = target.command("resume --from-cluster");
             ui::print_line(&format!("  if its machine is gone: `{resume}`"));
         }
+    }
+    if status.members.is_empty() {
+        return;
     }
     ui::print_line("");
     let names = status.members.iter().map(|it| it.member.chars().count());

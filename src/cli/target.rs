@@ -57,6 +57,15 @@ pub struct TargetArgs {
         conflicts_with = "unit"
     )]
     pub container: Option<String>,
+    /// Configuration file or directory of a server that is stopped, as for `bao server -config`. baoctl then needs no root,
+    /// systemd or container engine: run it where the data is, as the server's user
+    #[arg(
+        long,
+        value_name = "PATH",
+        help_heading = "Target",
+        conflicts_with_all = ["platform", "unit", "container", "host", "context", "namespace", "kubeconfig"]
+    )]
+    pub config: Vec<PathBuf>,
     /// Machines to reach by `ssh`, for one cluster: the server of the first has the data, the others join it. Keys and
     /// --seal are read here; all other paths are those of the machines
     #[arg(
@@ -102,7 +111,7 @@ pub struct TargetArgs {
     #[arg(long, value_name = "NAME[:FIELD]", help_heading = "Keys")]
     pub unseal_secret: Option<String>,
     /// Directory for the run's files, and for local servers [default: baoctl-local; on Kubernetes
-    /// `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME]
+    /// `$XDG_STATE_HOME/baoctl/CONTEXT/NAMESPACE/RELEASE`; on a host /var/lib/baoctl/NAME; with --config `.baoctl` in the data directory]
     #[arg(long, value_name = "DIR", help_heading = "Target")]
     pub work_dir: Option<PathBuf>,
     /// Journal of the run, if it was moved
@@ -136,7 +145,9 @@ impl TargetArgs {
         match self.platform {
             Some(named) => named,
             None if names_cluster => PlatformKind::Kubernetes,
-            None if self.unit.is_some() || self.container.is_some() => PlatformKind::Host,
+            None if self.unit.is_some() || self.container.is_some() || !self.config.is_empty() => {
+                PlatformKind::Host
+            }
             None => PlatformKind::Local,
         }
     }

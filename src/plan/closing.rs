@@ -75,7 +75,9 @@ pub(super) fn list_after_run(plan: &ExecutionPlan) -> Vec<ClosingAction> {
                 SaveValues::is_needed,
             ));
         }
-        all.push(due_if(VERIFY.place(plan, VerifyKeys), None, |_| true));
+        all.push(due_if(VERIFY.place(plan, VerifyKeys), None, |ctx| {
+            !ctx.is_offline()
+        }));
         all.push(follow_schedule(plan, false));
     }
     let (action, condition) = (TOKEN.place(plan, EndToken), "the run has made a root token");

@@ -10,9 +10,9 @@ use baoctl_actions::action::{OUTPUT_DIRECTORY, RETURN_POINT, RETURN_REPOSITORY};
 use baoctl_actions::operation;
 use baoctl_actions::runbook::{Loaded, ManualStep, Step};
 use baoctl_checks::context::{
-    BackupJobs, FollowedSchedule, InRepository, KeptSnapshot, LostData, ReleaseGuard, RunInputs,
-    SavedValues, Source, StoppedCluster, SuspendedReconcilers, SyncedClients, TestedAddresses,
-    UnkeptRevision, VerifiedBackups, VerifiedKeys, fact,
+    AutoSeal, BackupJobs, FollowedSchedule, InRepository, KeptSnapshot, LostData, ReleaseGuard,
+    RunInputs, SavedValues, Source, StoppedCluster, SuspendedReconcilers, SyncedClients,
+    TestedAddresses, UnkeptRevision, VerifiedBackups, VerifiedKeys, fact,
 };
 use baoctl_core::event::RolledBack;
 use baoctl_core::journal::{RETURN_TO_SOURCE, State};
@@ -165,6 +165,31 @@ pub(crate) fn find_missed_writes(state: &State) -> Option<Remark> {
     summaries.find(|it| it.is_task()).cloned()
 }
 
+/// Lists what the operator does so that an offline server serves again.
+fn list_offline_tasks(state: &State) -> Vec<Remark> {
+    let previous: Option<PreviousRelease> = fact(state);
+    let file = previous.as_ref().and_then(PreviousRelease::changed_file);
+    let is_manual = previous.as_ref().is_some_and(PreviousRelease::is_manual);
+    let start = match fact::<AutoSeal>(state) {
+        Some(_) => "start the server, or restart one that still runs",
+        None => "start the server, or restart one that still runs, and unseal it",
+    };
+    let tasks = match file {
+        Some(file) if is_manual => vec![
+            format!(
+                "change {file}, which baoctl cannot write: `baoctl migrate-raft` prints the change again"
+            ),
+            format!("then {start}"),
+        ],
+        Some(file) => vec![
+            start.to_owned(),
+            format!("put the changed {file} into its source (Git, Ansible, a template)"),
+        ],
+        None => vec![start.to_owned()],
+    };
+    tasks.into_iter().map(Remark::task).collect()
+}
+
 /// Lists the leftovers and manual steps of a run that was not rolled back.
 fn list_migration_leftovers(state: &State, platform: &str) -> Vec<Remark> {
     // Manual steps from before the outage are done.
@@ -201,6 +226,9 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<Remark> {
     leftovers.extend(previous.as_ref().and_then(PreviousRelease::changed_file).map(|file| {
         Remark::task(format!("put the changed {file} into its source (Git, Ansible, a template): with the old file the server does not find its data. Print it with `sudo cat {}`", quote(file)))
     }));
+    if platform == "offline" {
+        leftovers.extend(list_offline_tasks(state));
+    }
     let downgrade = fact::<Source>(state).and_then(|it| it.downgrade);
     leftovers.extend(downgrade.map(|version| {
         Remark::task(format!("the release now runs OpenBao {version}. Read `baoctl docs rescue` before you upgrade it again"))

@@ -7,7 +7,7 @@ use super::leftovers::list_leftovers;
 use super::report_beside;
 use baoctl_checks::context::{
     Achievement, AutoSeal, Backup, EntryComparison, ExactCopy, KeysFingerprint, LaterChanges,
-    LeaderGap, SealedCopy, Snapshot, SyncedClients, TestedAddresses, VerifiedKeys,
+    LeaderGap, OfflineRun, SealedCopy, Snapshot, SyncedClients, TestedAddresses, VerifiedKeys,
 };
 use baoctl_core::event::{StepSummary, Summary};
 use baoctl_core::journal::State;
@@ -79,7 +79,8 @@ pub fn summarize(
     {
         add("compared by Raft index only", by_index.join(", "));
     }
-    if let Some(names) = AutoSeal::describe_left_out(state, |kind| plan.has(kind)) {
+    let is_offline = fact::<OfflineRun>(state).is_some();
+    if let Some(names) = AutoSeal::describe_left_out(state, |kind| plan.has(kind) && !is_offline) {
         add("left out", names);
     }
     let compared: Option<EntryComparison> = fact(state);
@@ -97,10 +98,11 @@ pub fn summarize(
     Summary {
         entries: entries.unwrap_or_else(copied),
         parity: worst.copied().unwrap_or_default(),
-        compared: by_voter.into_keys().collect(),
+        // These have served, and given a snapshot.
+        compared: by_voter.into_keys().filter(|_| !is_offline).collect(),
         outage_seconds: state.outage_seconds(),
         outage_at_least: state.outage_at_least(),
-        was_down: plan.starts_without_clients(state),
+        was_down: plan.starts_without_clients(state) && !is_offline,
         outage_parts: state.outage_parts(),
         expected: estimate_outage(plan, state),
         steps: plan.steps.iter().map(step).collect(),

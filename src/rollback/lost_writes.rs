@@ -110,7 +110,13 @@ impl Rollback<'_> {
 
     /// The same by the journal, which knows what this run did, and by the servers that run.
     async fn find_seen_writes(&self) -> Result<Option<String>> {
-        if self.engine.state().may_have_client_writes() {
+        let ctx = self.engine.observing_context();
+        if ctx.is_offline() {
+            // The operator starts the server, so only its store knows.
+            let found = served_store::has_led_on_store(&ctx).await;
+            let why = "the server was unsealed on its Raft store";
+            return Ok((!matches!(found, Ok(false))).then(|| why.to_owned()));
+        } else if self.engine.state().may_have_client_writes() {
             let why = "the run has opened the new cluster to clients";
             return Ok(Some(why.to_owned()));
         }

@@ -43,6 +43,8 @@ impl<'a> Rollback<'a> {
         if self.engine.state().is_cleaning_up() {
             return Err(Error::CleanedUp);
         }
+        let stopped = self.engine.ctx.platform.check_is_stopped();
+        stopped.map_err(|it| Error::CannotRollBack { source: it.into() })?;
         let checked = previous_release::check_revision(&self.engine.observing_context()).await;
         checked.map_err(|source| Error::CannotRollBack { source })?;
         let loss = self.check_lost_writes(options).await?;

@@ -160,7 +160,8 @@ impl RunSession {
             notes(&self.runbook)
         };
         let trial = engine.plan.actions().find(|it| it.kind == "trial-restore");
-        let will_estimate = estimate.is_none() && engine.plan.has("seal-source");
+        let will_estimate =
+            estimate.is_none() && engine.plan.has("seal-source") && !engine.ctx.is_offline();
         if let Some(trial) =
             trial.filter(|it| will_estimate && !state.is_some_and(|state| it.is_done(state)))
         {

@@ -54,9 +54,12 @@ impl MemberStatus {
     }
 }
 
-/// Asks all members at once.
+/// Asks all members at once. An offline server cannot be asked.
 pub async fn observe_members(platform: &dyn Platform) -> Vec<MemberStatus> {
-    let members = platform.members().into_iter();
+    let members = platform
+        .members()
+        .into_iter()
+        .filter(|_| !platform.is_offline());
     join_all(members.map(|member| observe_member(platform, member))).await
 }
 

@@ -44,6 +44,7 @@ impl RunSession {
             (Some(flag), ..) => format!("given with {flag}"),
             (None, Some(file), _) => file.display().to_string(),
             (None, None, Some(platform)) => format!("Secret {}", platform.unseal_secret()),
+            (None, None, None) if target.platform.is_offline() => "none".to_owned(),
             (None, None, None) => "the work directory".to_owned(),
         };
         let ctx = self.create_context(Arc::new(Fanout::default()));

@@ -28,6 +28,7 @@ pub(super) fn format_banner(banner: &Banner, command: &str, is_brief: bool) -> V
     let label = match target.platform.as_str() {
         "local" => "directory",
         "host" => "machine",
+        "offline" => "data",
         _ => "context",
     };
     let journal = banner.journal.as_deref();
@@ -60,14 +61,17 @@ pub(super) fn format_banner(banner: &Banner, command: &str, is_brief: bool) -> V
     }
     let mut rows = vec![(label, Text::new(Role::Strong, &target.context))];
     match target.platform.as_str() {
+        "offline" => {}
         "host" => rows.push(("service", Text::new(Role::Strong, &target.release))),
         _ => rows.extend([
             ("namespace", Text::new(Role::Strong, &target.namespace)),
             ("release", target.release.as_str().into()),
         ]),
     }
+    if !banner.server.is_empty() {
+        rows.push(("server", banner.server.as_str().into()));
+    }
     rows.extend([
-        ("server", banner.server.as_str().into()),
         ("keys", banner.keys.as_str().into()),
         ("run", banner.run.as_str().into()),
         ("journal", journal.unwrap_or("none in a dry run").into()),
@@ -248,6 +252,18 @@ pub(super) struct SummaryRow {
     pub(super) text: Text,
     /// True if it holds nothing to act on.
     pub(super) is_routine: bool,
+}
+
+/// Formats a request with its difference, whose lines stay as they are: the operator copies them.
+pub(super) fn format_manual_change(message: &str) -> Vec<Line> {
+    let (request, change) = message.split_once('\n').unwrap_or((message, ""));
+    let warning = |text: &str| Text::new(Role::Warn, text);
+    let first = Line::new(warning("warning"), warning("  ! "), request);
+    let change = change
+        .lines()
+        .map(|it| Line::new("change", "    ", it).unwrapped());
+    let lines = std::iter::once(first).chain(change);
+    lines.map(|it| it.at_verbosity(Verbosity::Quiet)).collect()
 }
 
 /// Says in one line how a finished run ended.

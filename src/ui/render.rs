@@ -210,6 +210,10 @@ impl Renderer {
                 let text = format!("from step {from} to step {to}: {why}");
                 Line::new(Text::new(Role::Warn, "rewind"), lead, text)
             }
+            Event::Note {
+                level: Level::Warn,
+                message,
+            } if message.contains("\n@@ ") => return blocks::format_manual_change(message),
             Event::Note { level, message } => {
                 let note = |topic: Text, role, mark, verbosity| {
                     let line = Line::new(topic, Text::new(role, mark), message.as_str());

@@ -25,6 +25,7 @@ mod max_outage;
 mod namespaces;
 mod next_commands;
 mod next_start;
+mod offline;
 mod offline_kv;
 mod old_servers;
 mod operator_migrate;

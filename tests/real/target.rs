@@ -245,12 +245,7 @@ impl TestTarget {
 
     /// Starts a command with `--json`.
     pub fn start(&self, args: &[&str]) -> Running {
-        let mut command = self.command(args);
-        command.arg("--json").stdout(Stdio::piped());
-        command.stderr(Stdio::null());
-        let mut child = command.spawn().unwrap();
-        let lines = BufReader::new(child.stdout.take().unwrap());
-        Running { child, lines }
+        Running::start(self.command(args))
     }
 
     /// Resumes the run, expects success and returns the summary.
@@ -350,6 +345,15 @@ pub struct Running {
 }
 
 impl Running {
+    /// Starts a command with `--json`.
+    pub fn start(mut command: Command) -> Self {
+        command.arg("--json").stdout(Stdio::piped());
+        command.stderr(Stdio::null());
+        let mut child = command.spawn().unwrap();
+        let lines = BufReader::new(child.stdout.take().unwrap());
+        Self { child, lines }
+    }
+
     /// Reads events until one matches. Returns `None` when the command ends first.
     pub fn until(&mut self, mut fits: impl FnMut(&Value) -> bool) -> Option<Value> {
         let mut line = String::new();

@@ -236,6 +236,12 @@ pub fn create_private_directory(path: &Path) -> Result<()> {
         .map_err(file_error("create", path))
 }
 
+/// Creates a directory with mode 0700, and fails if its name is taken.
+pub fn create_new_private_directory(path: &Path) -> Result<()> {
+    let created = DirBuilder::new().mode(0o700).create(path);
+    created.map_err(file_error("create", path))
+}
+
 /// Makes the names in a directory durable.
 pub fn sync_directory(path: &Path) -> Result<()> {
     File::open(path)

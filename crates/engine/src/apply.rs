@@ -35,11 +35,14 @@ impl Engine<'_> {
         is_observing: &mut bool,
     ) -> Result<StepOutcome> {
         let started = Instant::now();
-        self.describe_action(action, ctx).await?;
+        let lacks_server = action.lacks_server(ctx);
+        if !lacks_server {
+            self.describe_action(action, ctx).await?;
+        }
         let is_own = !action.inner.is_foreign();
-        let observation = if is_own && (*is_observing || !action.inner.applies(ctx)) {
-            let observed = action.inner.observe(ctx).await;
-            observed.map_err(|source| action.failed(source))?
+        let is_idle = lacks_server || !action.inner.applies(ctx);
+        let observation = if is_own && (*is_observing || is_idle) {
+            action.observe(ctx).await?
         } else {
             Observation::Pending
         };
@@ -222,11 +225,8 @@ impl Engine<'_> {
         ctx: &Context,
         signals: u32,
     ) -> Result<Observation> {
-        self.retry(action, signals, async || {
-            let observed = action.inner.observe(ctx).await;
-            observed.map_err(|source| action.failed(source))
-        })
-        .await
+        self.retry(action, signals, async || action.observe(ctx).await)
+            .await
     }
 
     /// Repeats a call after transient failures and elections. This number of signals stops it.

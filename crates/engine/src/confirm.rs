@@ -148,6 +148,9 @@ impl Engine<'_> {
         let is_down = self.plan.starts_without_clients(state);
         let time_to_serve = estimate_time_to_serve(self.plan, state);
         match impact {
+            _ if self.ctx.is_offline() => {
+                "baoctl starts no server: you do that afterwards".to_owned()
+            }
             _ if is_down && !state.may_have_client_writes() => match time_to_serve {
                 Some(expected) if impact > Impact::Change => format!(
                     "the server is down already; clients are served again after about {:.0}s",
@@ -207,8 +210,13 @@ impl Engine<'_> {
         question: &Question,
         step: Option<&str>,
     ) -> Result<ApprovedBy> {
+        let mut question = question.clone();
+        // No client is served, so there is no outage to confirm.
+        if self.ctx.is_offline() && matches!(question.confirmation, Confirmation::TypeName(_)) {
+            question.confirmation = Confirmation::YesNo;
+        }
         let answer = tokio::select! {
-            answer = self.operator.ask(question) => answer,
+            answer = self.operator.ask(&question) => answer,
             signal = self.interrupt.wait(1) => return Err(Error::interrupted(signal, false)),
             () = self.wait_for_answer_limit() => {
                 return Err(Error::NoAnswer { step: step.map(str::to_owned) });

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use super::{Error, Result};
 use baoctl_checks::context::{self, Context, EstimateBuilder, Remedy, Timings};
 use baoctl_checks::contract::{
-    Action, ActionKind, ManualStep, Operation, Progress, Property, Service, Started,
+    Action, ActionKind, ManualStep, Observation, Operation, Progress, Property, Service, Started,
 };
 use baoctl_core::earlier;
 use baoctl_core::event::{Confirmation, Question};
@@ -89,8 +89,11 @@ impl ExecutionPlan {
     #[must_use]
     pub fn fit_to(mut self, ctx: &Context) -> Self {
         for action in self.steps.iter_mut().flat_map(|step| &mut step.actions) {
-            if !action.inner.applies(ctx) {
+            if !action.inner.applies(ctx) || action.lacks_server(ctx) {
                 action.impact = Impact::Read;
+            } else if ctx.is_offline() && action.impact == Impact::Outage {
+                // No client is served.
+                action.impact = Impact::Change;
             }
         }
         self
@@ -236,6 +239,21 @@ impl StepAction {
             },
             source => Error::Action { step, kind, source },
         }
+    }
+
+    /// True if it needs a running server, and the run starts none.
+    pub(super) fn lacks_server(&self, ctx: &Context) -> bool {
+        ctx.is_offline() && self.details.has(Property::ForServer)
+    }
+
+    /// Observes the state of its effect.
+    pub(super) async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        if self.lacks_server(ctx) {
+            let why = "left out: the run starts no server".to_owned();
+            return Ok(Observation::NotApplicable(why));
+        }
+        let observed = self.inner.observe(ctx).await;
+        observed.map_err(|source| self.failed(source))
     }
 
     /// Creates the error of a state that the action must not change.

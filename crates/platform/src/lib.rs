@@ -103,6 +103,14 @@ pub trait Platform:
     fn stops_sealed_source(&self) -> bool {
         false
     }
+    /// True if baoctl has only the server's configuration and data, and neither starts nor sees it.
+    fn is_offline(&self) -> bool {
+        false
+    }
+    /// Refuses an offline server whose Raft store shows that it runs.
+    fn check_is_stopped(&self) -> Result<()> {
+        Ok(())
+    }
     /// True if the platform's own API answers. Without it, nothing is known of the servers.
     async fn answers(&self) -> bool {
         true

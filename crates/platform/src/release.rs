@@ -206,6 +206,11 @@ impl PreviousRelease {
     pub fn changed_file(&self) -> Option<&str> {
         self.content.as_ref()?["file"].as_str()
     }
+
+    /// True if baoctl cannot write that file, so that the operator changes it.
+    pub fn is_manual(&self) -> bool {
+        self.content.as_ref().is_some_and(|it| it["manual"] == true)
+    }
 }
 
 /// The direction in which the release changes.

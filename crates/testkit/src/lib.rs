@@ -10,8 +10,10 @@
 
 pub mod behaviour;
 pub mod commands;
+pub mod guide;
 pub mod journal;
 pub mod later_writes;
+pub mod package;
 pub mod printed;
 pub mod processes;
 pub mod released;

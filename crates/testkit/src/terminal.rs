@@ -137,6 +137,18 @@ impl Session {
         panic!("no `{entry}` in:\n{}", self.transcript());
     }
 
+    /// Answers each question of `migrate-raft --config`, and waits for its result. Returns the result's end.
+    #[track_caller]
+    pub fn answer_offline_migration(&mut self, share: &str) -> usize {
+        let at = self.choose(0, "Where are the keys?", "type them now");
+        let at = self.reply(at, "unseal share 1", share);
+        let mut at = self.reply(at, "unseal share 2", "");
+        for _ in 0..2 {
+            at = self.reply(at, "[y/N]", "y");
+        }
+        self.expect(at, "your keys open them")
+    }
+
     /// Asserts that the lines from the last one with `first` to the next with `last` fit on a screen. Returns them.
     #[track_caller]
     pub fn assert_fits(&self, first: &str, last: &str) -> String {

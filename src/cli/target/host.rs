@@ -12,7 +12,7 @@ use crate::ui;
 use baoctl_checks::context::{Request, Source};
 use baoctl_core::journal::Phase;
 use baoctl_engine::fact;
-use baoctl_machine::host::HostPlatform;
+use baoctl_machine::host::{HostPlatform, WAY_BESIDE_DATA};
 use baoctl_platform::{Error, NewSeal};
 
 /// Commands that show the servers of this machine.
@@ -21,6 +21,9 @@ const HINTS: [&str; 2] = ["systemctl list-units --type=service", "podman ps --al
 impl TargetArgs {
     /// Finds the server of this machine.
     pub(in crate::cli) fn find_host(&self) -> baoctl_platform::Result<HostPlatform> {
+        if !self.config.is_empty() {
+            return HostPlatform::open_offline(&self.config, self.work_dir.as_deref());
+        }
         let (unit, container) = (self.unit.as_deref(), self.container.as_deref());
         HostPlatform::find(unit, container, self.work_dir.as_deref())
     }
@@ -32,13 +35,45 @@ impl TargetArgs {
         accepts_set_back: bool,
         observe_only: bool,
     ) -> Result<(OpenTarget, Chain)> {
-        if !rustix::process::geteuid().is_root() {
-            let why = "only root may stop the server of this machine and read its data";
+        let (platform, target, chain) = self.open_server(is_new, observe_only)?;
+        if !self.config.is_empty() {
+            return Ok((target, chain));
+        }
+        let seal = find_seal(&chain);
+        if let Some((why, next)) = find_set_back(&platform, &chain, seal.as_ref()) {
+            if !accepts_set_back && !self.judges_set_back {
+                return Err(CommandError::new(Exit::Preflight, why).hints(next));
+            } else if !self.judges_set_back {
+                ui::print_note(&format!("warning: {why}:\n  {}", next.join("\n  ")));
+            }
+        } else if let Some(Ok(Some(why))) = seal.map(|it| platform.describe_lost_seal(&it)) {
+            // No refusal: the seal may have been migrated by hand since.
+            ui::print_note(&format!("warning: {why}"));
+        }
+        Ok((target, chain))
+    }
+
+    /// Opens the server and its runs, whatever its configuration says.
+    pub(in crate::cli) fn open_server(
+        &self,
+        is_new: bool,
+        observe_only: bool,
+    ) -> Result<(Arc<HostPlatform>, OpenTarget, Chain)> {
+        let is_offline = !self.config.is_empty();
+        if !is_offline && !rustix::process::geteuid().is_root() {
+            let why = format!(
+                "only root may stop the server of this machine and read its data. Without root, {WAY_BESIDE_DATA}"
+            );
             let next = format!("sudo {} {}", format_program(), format_arguments());
             return Exit::Usage.refuse(why, next);
         }
         let mut platform = self.find_host().map_err(|error| {
-            CommandError::new(Exit::Usage, &error).hints(next_commands(&error, &format_arguments()))
+            let next = if is_offline {
+                vec!["baoctl docs containers".to_owned()]
+            } else {
+                next_commands(&error, &format_arguments())
+            };
+            CommandError::new(Exit::Usage, &error).hints(next)
         })?;
         let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
         let more = [
@@ -52,18 +87,7 @@ impl TargetArgs {
         let chain =
             self.read_chain(target.platform.run_dir(), Vec::new(), is_new, &target.flags)?;
         chain.selected_journal().clone_into(&mut target.journal);
-        let seal = find_seal(&chain);
-        if let Some((why, next)) = find_set_back(&platform, &chain, seal.as_ref()) {
-            if !accepts_set_back && !self.judges_set_back {
-                return Err(CommandError::new(Exit::Preflight, why).hints(next));
-            } else if !self.judges_set_back {
-                ui::print_note(&format!("warning: {why}:\n  {}", next.join("\n  ")));
-            }
-        } else if let Some(Ok(Some(why))) = seal.map(|it| platform.describe_lost_seal(&it)) {
-            // No refusal: the seal may have been migrated by hand since.
-            ui::print_note(&format!("warning: {why}"));
-        }
-        Ok((target, chain))
+        Ok((platform, target, chain))
     }
 }
 

@@ -10,6 +10,7 @@ use itertools::Itertools;
 use super::prelude::*;
 use super::support::auto_unseal::{skip_between_seals, skip_without_token};
 use super::support::cluster::start_and_unseal;
+use super::support::parity::exact::check_placed_store;
 use super::support::parity::replication::{LeaderStore, StoreDigests, check_replication};
 use super::support::parity::{
     classify_entries, count_changes, parity_counts, source_configuration,
@@ -19,6 +20,7 @@ use super::support::restart::{
 };
 use super::support::run_files::{SealedCopyFiles, without_meter};
 use super::support::sealed_copy::ensure_sealed_copy;
+use super::support::served_store::has_led_on_store;
 use super::support::source::is_data_as_copied;
 use super::support::voters::advance_index;
 use baoctl_bao::Node;
@@ -39,6 +41,10 @@ fn has_own_data(ctx: &Context) -> bool {
 #[async_trait]
 impl Action for CompareEntries {
     fn title(&self, ctx: &Context) -> String {
+        if ctx.is_offline() {
+            return "read the store on the volume, and compare every entry with the source"
+                .to_owned();
+        }
         let is_own = has_own_data(ctx);
         let reference = if is_own { "leader" } else { "source" };
         format!("compare every entry of each voter with the {reference}")
@@ -47,6 +53,9 @@ impl Action for CompareEntries {
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let values = ctx.file("final.snap.values");
         let values = values.display();
+        if ctx.is_offline() {
+            return Ok(calls!["compare the entries of vault.db with {values}"]);
+        }
         let mut calls = calls!["leader: PUT sys/wrapping/wrap, valid for one second"];
         if ctx.origin() == DataOrigin::Snapshot {
             calls.extend(calls!["leader: GET sys/mounts, sys/auth, sys/audit"]);
@@ -60,6 +69,9 @@ impl Action for CompareEntries {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        if ctx.is_offline() {
+            return observe_offline_store(ctx).await;
+        }
         if let Some(skipped) = skip_without_token(ctx).await?.or(skip_between_seals(ctx)) {
             return Ok(skipped);
         }
@@ -72,7 +84,9 @@ impl Action for CompareEntries {
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        if ctx.origin().is_other_release() {
+        if ctx.is_offline() {
+            return Ok(evidence(&compare_offline_store(ctx).await?).into());
+        } else if ctx.origin().is_other_release() {
             let source = ctx.of_source();
             // A copy of an external storage would lift its lock while the new cluster serves.
             let is_unchanged = ctx.has_external_storage() || is_data_as_copied(ctx).await?;
@@ -140,6 +154,33 @@ impl Action for CompareEntries {
         let compared = evidence(&EntryComparison { by_voter, entries });
         Ok(compared.with(&LaterChanges { by_mount, by_index }).into())
     }
+}
+
+/// A process that has not watched the store first asks whether a server has written to it.
+async fn observe_offline_store(ctx: &Context) -> Result<Observation> {
+    let is_unwatched =
+        ctx.state.was_done_earlier("preflight") && ctx.find::<EntryComparison>().is_none();
+    if is_unwatched && has_led_on_store(ctx).await? {
+        let why = "left out: the server was unsealed on the store, which was compared before that";
+        return Ok(Observation::NotApplicable(why.to_owned()));
+    }
+    Ok(Observation::of_fact(ctx, evidence))
+}
+
+async fn compare_offline_store(ctx: &Context) -> Result<EntryComparison> {
+    let entries = ensure_sealed_copy(ctx).await?.entries;
+    let Some(store) = ctx.read_offline_store().await? else {
+        bail!(
+            Remedy::RollBack,
+            "the Raft store that this run has written is gone"
+        );
+    };
+    let counts = ParityCounts {
+        identical: check_placed_store(ctx, store.entries).await?.entries,
+        ..ParityCounts::default()
+    };
+    let by_voter = BTreeMap::from([(ctx.first()?, counts)]);
+    Ok(EntryComparison { by_voter, entries })
 }
 
 /// Times that a restarted follower is asked for its snapshot, once a second.

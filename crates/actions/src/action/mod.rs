@@ -156,12 +156,12 @@ kinds::table! { |planned|
         Deadline("seal-source", "closed ports would be found only in the outage");
 
     /// Suspends Jobs and reconcilers that act on the release, and awaits their pods' end.
-    SuspendAutomation {}: "suspend-automation", Change, Ordered, [Single, NoRewind, LeadsToOutage]
+    SuspendAutomation {}: "suspend-automation", Change, Ordered, [Single, NoRewind, LeadsToOutage, ForServer]
         => suspend_automation::SuspendAutomation,
         FollowUp("resume-automation", "Jobs of the release would stay suspended");
 
     /// Resumes the suspended Jobs. Reconcilers stay suspended until their source in Git has Raft.
-    ResumeAutomation {}: "resume-automation", Change, Ordered, [Single]
+    ResumeAutomation {}: "resume-automation", Change, Ordered, [Single, ForServer]
         => suspend_automation::ResumeAutomation,
         Prerequisite("suspend-automation", "nothing is suspended before that"),
         Prerequisite("restore or operator-migrate or write-store or store-keys or add-members or roll-members: {to: all} or activate-keys or rejoin-members",
@@ -185,7 +185,7 @@ kinds::table! { |planned|
         Prerequisite("unseal: {key: old}", "clients would reach sealed members");
 
     /// Moves the unseal key out of the Secret that the auto-unseal hook reads.
-    StashUnsealKey {}: "stash-unseal-key", Change, Ordered, [Single, NoRewind]
+    StashUnsealKey {}: "stash-unseal-key", Change, Ordered, [Single, NoRewind, ForServer]
         => stash_unseal_key::StashUnsealKey,
         FollowUp("return-unseal-key or store-keys", "the unseal Secret would stay empty"),
         FollowUp("delete-temporary-keys or store-keys", "a copy of the key would stay");
@@ -290,7 +290,7 @@ kinds::table! { |planned|
     AwaitStorage {
         /// The storage.
         storage: StorageKind,
-    }: "await-storage", Change, Ordered, []
+    }: "await-storage", Change, Ordered, [ForServer]
         => await_storage::AwaitStorage { storage },
         Prerequisite("switch-to-raft", "no member reports Raft before that")
             if storage == StorageKind::Raft,
@@ -331,7 +331,7 @@ kinds::table! { |planned|
         members: Members,
         /// The unseal key.
         key: Key,
-    }: "unseal", Change, Ordered, [] => unseal::Unseal { members, key },
+    }: "unseal", Change, Ordered, [ForServer] => unseal::Unseal { members, key },
         Prerequisite("init", "the temporary key comes from it") if key == Key::Temporary,
         Deadline("restore", "the temporary key opens nothing after that") if key == Key::Temporary,
         FollowUp("restore", "a temporary cluster must not serve clients") if key == Key::Temporary,
@@ -348,7 +348,7 @@ kinds::table! { |planned|
         /// The number of voters [default: the `replicas` of the runbook].
         #[serde(default, skip_serializing_if = "Option::is_none")]
         voters: Option<u32>,
-    }: "await-voters", Change, Ordered, []
+    }: "await-voters", Change, Ordered, [ForServer]
         => await_voters::AwaitVoters { voters: voters.unwrap_or(planned) },
         Prerequisite("init or operator-migrate or write-store or add-members",
             "there is no cluster before that");
@@ -374,14 +374,14 @@ kinds::table! { |planned|
         Deadline("unseal: {key: old}", "the server would break at its next unseal");
 
     /// Returns the old unseal key to the Secret that the auto-unseal hook reads.
-    ReturnUnsealKey {}: "return-unseal-key", Change, Ordered, [Single]
+    ReturnUnsealKey {}: "return-unseal-key", Change, Ordered, [Single, ForServer]
         => stash_unseal_key::ReturnUnsealKey,
         Prerequisite("stash-unseal-key", "there is no stashed key before that"),
         Prerequisite("unseal: {key: old}", "an auto-unseal hook could serve too early"),
         Deadline("resume-automation", "a Job that finds no key could write its own");
 
     /// Deletes the keys of the temporary cluster and the run's copy of the old key.
-    DeleteTemporaryKeys {}: "delete-temporary-keys", Change, Ordered, [Single]
+    DeleteTemporaryKeys {}: "delete-temporary-keys", Change, Ordered, [Single, ForServer]
         => delete_temporary_keys::DeleteTemporaryKeys,
         Prerequisite("unseal: {key: old}", "they are needed until the old key works");
 
@@ -390,7 +390,7 @@ kinds::table! { |planned|
         Prerequisite("unseal: {key: old} or add-members or rejoin-members", "only unsealed data can be compared");
 
     /// Compares mounts, auth methods, policies and audit devices on each voter with the source.
-    CompareConfiguration {}: "compare-configuration", Change, Ordered, []
+    CompareConfiguration {}: "compare-configuration", Change, Ordered, [ForServer]
         => compare_configuration::CompareConfiguration,
         Prerequisite("unseal: {key: old}", "only unsealed data can be compared"),
         Prerequisite("seal-source", "a snapshot has no server to compare with");

@@ -40,6 +40,7 @@ impl Action for Preflight {
                     .with_optional(ctx.find::<ConsulPrefix>())
                     .with_optional(ctx.find::<CountedRows>())
                     .with_optional(ctx.find::<LeftBehind>())
+                    .with_optional(ctx.find::<OfflineRun>())
                     .with(&ctx.platform.release().await?)
                     .with_optional(ctx.find::<CheckedCluster>())
                     .with_optional(ctx.find::<CheckedContents>())
@@ -75,6 +76,10 @@ fn describe_group(ctx: &Context, group: CheckGroup) -> Result<Vec<String>> {
         CheckGroup::Repair | CheckGroup::Overwrite => {
             calls!["each member: GET sys/seal-status, sys/leader"]
         }
+        CheckGroup::Source if ctx.is_offline() => calls![
+            "hash every file of the data directory; open its tables, if there are keys",
+            "preview the switch to Raft",
+        ],
         CheckGroup::Server => [of_server, on_raft].concat(),
         CheckGroup::Source => [of_server, of_members].concat(),
         CheckGroup::OtherRelease => [of_server, on_raft, of_members].concat(),

@@ -9,7 +9,7 @@ pub struct ReadKeys;
 #[async_trait]
 impl Action for ReadKeys {
     fn applies(&self, ctx: &Context) -> bool {
-        ctx.auto_seal().is_none()
+        ctx.auto_seal().is_none() && !ctx.lacks_keys()
     }
 
     fn title(&self, _: &Context) -> String {

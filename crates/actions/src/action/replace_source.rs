@@ -12,6 +12,22 @@ use super::support::source::{
 /// See [`super::ActionSpec::ReplaceSource`].
 pub struct ReplaceSource;
 
+/// Says what an offline run has made of the data.
+fn describe_result(ctx: &Context) -> Result<Achievement> {
+    let entries = ctx.fact::<SealedCopy>()?.entries;
+    let tried = match ctx.auto_seal() {
+        _ if ctx.lacks_keys() => "no unseal was tried",
+        Some(_) => "the seal opens them",
+        None => "your keys open them",
+    };
+    let copied = format!("{entries} entries are on Raft, compared byte for byte");
+    Ok(Achievement(format!("{copied}; {tried}")))
+}
+
+fn describe_handover(result: &Achievement) -> Evidence {
+    Evidence::new("the server finds it at its next start").with(result)
+}
+
 /// Returns true if the Raft storage has the data before a server starts on it.
 fn has_migrated_data(ctx: &Context) -> bool {
     ctx.find::<RestoredVoters>().is_some()
@@ -39,19 +55,25 @@ async fn start_and_serve(ctx: &Context, first: &str, armed: &Armed) -> Result<()
 #[async_trait]
 impl Action for ReplaceSource {
     fn title(&self, ctx: &Context) -> String {
+        if ctx.is_offline() {
+            return "leave the store to the server".to_owned();
+        }
         let first = ctx.first().unwrap_or_default();
         format!("restart {first} on Raft storage")
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let first = ctx.first()?;
-        Ok(calls![
+        Ok(calls![if !ctx.is_offline() =>
             "{first}: GET sys/seal-status; compare the data directory with the sealed copy",
             "{first}: stop, then start with the changed release",
         ])
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        if ctx.is_offline() {
+            return Ok(Observation::of_fact(ctx, describe_handover));
+        }
         let first = ctx.first()?;
         if ctx.platform.instance(&first).await?.is_none() {
             return Ok(Observation::Pending);
@@ -87,7 +109,9 @@ impl Action for ReplaceSource {
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let first = ctx.first()?;
         check_switch_holds(ctx).await?;
-        if has_migrated_data(ctx) {
+        if ctx.is_offline() && has_migrated_data(ctx) {
+            return Ok(describe_handover(&describe_result(ctx)?).into());
+        } else if has_migrated_data(ctx) {
             check_store_is_newest(ctx).await?;
         } else {
             check_source_is_unchanged(ctx).await?;
@@ -107,7 +131,7 @@ impl Action for ReplaceSource {
     }
 
     fn serves_clients_in(&self, ctx: &Context) -> bool {
-        ctx.auto_seal().is_some()
+        ctx.auto_seal().is_some() || ctx.is_offline()
     }
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {

@@ -281,7 +281,9 @@ impl Action for StopOtherCluster {
         } else {
             return_raft_files(ctx, &armed).await?
         };
-        if let Some(first) = members.first()
+        if ctx.is_offline() {
+            return Ok("the Raft files are as before the run".into());
+        } else if let Some(first) = members.first()
             && platform.has_ordered_start().await?
         {
             // The platform starts the others, but none while they are scaled away.

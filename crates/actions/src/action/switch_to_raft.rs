@@ -106,11 +106,13 @@ impl Action for PreviewSwitch {
             None => Level::Info,
             Some(_) => Level::Detail,
         };
-        let changes = format!("changes to the server's configuration:\n{}", plan.diff);
-        ctx.note(level, changes);
+        if !plan.diff.is_empty() {
+            let changes = format!("changes to the server's configuration:\n{}", plan.diff);
+            ctx.note(level, changes);
+        }
         let calls = plan.calls.len();
         let summary = if plan.is_manual {
-            format!("{calls} changes, to be made by you")
+            format!("{}, to be made by you", counted(calls, "change"))
         } else {
             format!("{calls} calls, accepted as a dry run")
         };
@@ -256,6 +258,12 @@ impl Action for SwitchToRaft {
         let meter = ctx.meter.as_ref();
         ctx.platform.switch_back(&before, meter, &armed).await?;
         opened?;
+        if before.is_manual() && ctx.platform.release().await?.storage == StorageKind::Raft {
+            let file = before.changed_file().unwrap_or_default();
+            return Ok(Remark::task(format!(
+                "write the old storage stanza into {file} again: on Raft the server would start empty"
+            )));
+        }
         let revision = before.revision;
         Ok(match task {
             Some(task) => Remark::task(task),

@@ -23,6 +23,7 @@ fn describe_scratch_calls(ctx: &Context) -> Vec<String> {
             decrypt,
             save,
         ],
+        None if ctx.lacks_keys() => &["start on a store of it, GET sys/seal-status"],
         None if writes_store(ctx) => &[
             "start on a store of it with a new Raft TLS keyring, PUT sys/unseal with the old key",
             make_token,
@@ -45,6 +46,7 @@ impl Action for TrialRestore {
     fn title(&self, ctx: &Context) -> String {
         match ctx.auto_seal().map(|it| it.kind) {
             Some(kind) => format!("open a copy on a scratch node with the `{kind}` seal"),
+            None if ctx.lacks_keys() => "start a scratch node on a copy".to_owned(),
             None if writes_store(ctx) => {
                 "open a copy on a scratch node and decrypt every entry".to_owned()
             }
@@ -129,6 +131,7 @@ impl Action for TrialRestore {
 
 fn evidence(ctx: &Context, trial: &TrialResult) -> Evidence {
     let summary = match (ctx.auto_seal(), trial.decrypted) {
+        _ if ctx.lacks_keys() => "the server finds its data; without keys, no unseal was tried".to_owned(),
         (None, 0) => {
             "the old key opens the copy; baoctl cannot read its keyring, so the entries are not decrypted"
                 .to_owned()

@@ -14,8 +14,13 @@ use baoctl_storage::EntryFilter;
 /// See [`super::ActionSpec::TrialStore`].
 pub struct TrialStore;
 
-fn evidence(timings: &Timings) -> Evidence {
-    Evidence::new("the server leads on it, cluster id as on the source").with(timings)
+fn evidence(ctx: &Context, timings: &Timings) -> Evidence {
+    let summary = if ctx.lacks_keys() {
+        "the server starts on it"
+    } else {
+        "the server leads on it, cluster id as on the source"
+    };
+    Evidence::new(summary).with(timings)
 }
 
 /// Unseals a scratch node on a store of the backup, and measures that.
@@ -51,15 +56,19 @@ impl Action for TrialStore {
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         let timings = ctx.find::<Timings>().filter(|it| it.store.is_some());
-        Ok(Observation::from_evidence(timings.as_ref().map(evidence)))
+        Ok(Observation::from_evidence(
+            timings.map(|it| evidence(ctx, &it)),
+        ))
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let opened = open_store(ctx, &armed).await;
         remove_scratch(ctx, &armed).await?;
         match opened {
-            Ok(timings) => Ok(evidence(&timings).into()),
-            Err(error) if error.is_transient() || ctx.auto_seal().is_some() => Err(error),
+            Ok(timings) => Ok(evidence(ctx, &timings).into()),
+            Err(error) if error.is_transient() || ctx.auto_seal().is_some() || ctx.is_offline() => {
+                Err(error)
+            }
             Err(error) => bail!(
                 "the trial of a written store failed: {error}. Clients are served as before. If `baoctl resume` \
                  fails alike, roll back, and start again with `--runbook {} --voters {}`, in which `bao` writes the store",

@@ -26,9 +26,14 @@ impl Action for WriteMigrationLock {
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let first = ctx.of_source().first()?;
-        Ok(calls![
+        let mut calls = calls![if ctx.is_offline() =>
+            "{first}: move each directory of the data into file-aside, and put a file in its place, so that a running \
+             server can write nothing"
+        ];
+        calls.extend(calls![
             "{first}: write the entry {KEY} into the data directory"
-        ])
+        ]);
+        Ok(calls)
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
@@ -63,9 +68,12 @@ impl Action for WriteMigrationLock {
 
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
         let first = ctx.of_source().first()?;
-        Ok(calls![
+        let mut calls =
+            calls![if ctx.is_offline() => "{first}: move the directories in file-aside back"];
+        calls.extend(calls![
             "{first}: remove the entry {KEY} from the data directory"
-        ])
+        ]);
+        Ok(calls)
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {

@@ -10,7 +10,7 @@ use super::support::parity::exact::check_written_store;
 use super::support::release::check_switch_holds;
 use super::support::run_files::{SealedCopyFiles, WRITTEN_STORE};
 use super::support::sealed_copy::ensure_sealed_copy;
-use super::support::served_store::check_store_has_not_served;
+use super::support::served_store::{check_store_has_not_served, has_led_on_store};
 use super::support::source::{check_source_is_unchanged, describe_new_store, discard_new_store};
 use baoctl_core::files::remove_file;
 use baoctl_storage::barrier::offline::StoredCopy;
@@ -34,6 +34,14 @@ async fn stop_if_empty(ctx: &Context, member: &str, armed: &Armed) -> Result<()>
     Ok(())
 }
 
+/// True if a server leads on the source's data in a Raft store, or has done so unseen.
+async fn has_taken_store(ctx: &Context) -> Result<bool> {
+    if ctx.is_offline() {
+        return has_led_on_store(ctx).await;
+    }
+    is_serving(ctx).await
+}
+
 #[async_trait]
 impl Action for WriteStore {
     fn title(&self, ctx: &Context) -> String {
@@ -54,7 +62,7 @@ impl Action for WriteStore {
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         // Only a whole store that was compared gets in place, and a server may have started on it.
         let is_written = ctx.find::<RestoredVoters>().is_some()
-            || ctx.earlier_intents() > 0 && is_serving(ctx).await?;
+            || ctx.earlier_intents() > 0 && has_taken_store(ctx).await?;
         let evidence = is_written.then(|| describe_new_store(ctx, WRITTEN));
         Ok(Observation::from_evidence(evidence.transpose()?))
     }

@@ -1,7 +1,7 @@
 //! What the operations share that seal a source: who serves around the outage.
 
 use super::{Operation, Profile, Service};
-use baoctl_checks::context::{Source, fact};
+use baoctl_checks::context::{OfflineRun, Source, fact};
 use baoctl_checks::contract::{Progress, platform_of};
 use baoctl_core::journal::{Phase, State};
 use baoctl_core::model::Remark;
@@ -13,6 +13,10 @@ pub(super) const MOVED: &str = "the new cluster serves the old data to clients";
 
 /// Describes the source after `rollback --keep-writes`.
 const KEPT: &str = "the source serves from its old storage, with every write to the new cluster";
+
+/// Describes an offline server after its rollback.
+const BACK_IN_FILES: &str =
+    "the data is in file storage as before the run, which OpenBao serves up to 2.6";
 
 /// An operation that seals a source, and whose rollback returns to that.
 pub(super) struct SourceOperation {
@@ -79,6 +83,7 @@ impl Operation for SourceOperation {
     fn describe_changes(&self, run: &Progress<'_>) -> &'static str {
         let (state, before) = (run.state, service_before(run.state));
         match service(run, before) {
+            _ if is_offline(state) => describe_offline_run(run),
             Service::Raft => self.served,
             Service::Source | Service::OtherRelease => describe_serving_source(run),
             Service::OtherCluster => {
@@ -102,6 +107,7 @@ impl Operation for SourceOperation {
 
     fn announce_rollback(&self, state: &State, loses_writes: bool) -> &'static str {
         match service_before(state) {
+            _ if is_offline(state) => BACK_IN_FILES,
             Service::Down => {
                 "clients are not served afterwards: the release is as before the run, and its server \
                  did not serve. `baoctl docs rescue` says how it serves again"
@@ -119,7 +125,9 @@ impl Operation for SourceOperation {
     }
 
     fn describe_rollback(&self, state: &State) -> &'static str {
-        if has_other_cluster(state) && had_no_clients(state) {
+        if is_offline(state) {
+            BACK_IN_FILES
+        } else if has_other_cluster(state) && had_no_clients(state) {
             "clients are not served, as before the run. Do not initialise the server: `baoctl migrate-raft` brings the old data back"
         } else if has_other_cluster(state) {
             "the cluster that the run had stopped has its own data again, without the old data"
@@ -138,6 +146,21 @@ impl Operation for SourceOperation {
 
     fn lasting_task(&self, state: &State) -> Option<Remark> {
         (self.lasting_task)(state)
+    }
+}
+
+fn is_offline(state: &State) -> bool {
+    fact::<OfflineRun>(state).is_some()
+}
+
+fn describe_offline_run(run: &Progress<'_>) -> &'static str {
+    match run.state.phase() {
+        Phase::RolledBack => BACK_IN_FILES,
+        Phase::Serving => "the data is on Raft, and the old files are unchanged",
+        _ if run.state.count_intents("write-migration-lock") > 0 => {
+            "the old files are unchanged, but may be in file-aside: start no server until this run has ended"
+        }
+        _ => "the data and the configuration are unchanged",
     }
 }
 
@@ -164,6 +187,9 @@ fn describe_serving_source(run: &Progress<'_>) -> &'static str {
 
 /// Describes the old data on the first member's volume.
 pub(super) fn describe_old_data(state: &State) -> String {
+    if is_offline(state) {
+        return "the old data in file-aside: `baoctl rollback` needs it, `baoctl cleanup` removes it".to_owned();
+    }
     let storage = fact::<Source>(state).map(|source| source.storage);
     let (data, lock) = if storage == Some(StorageKind::Pebbledb) {
         ("store", PEBBLEDB_LOCK)

@@ -257,6 +257,10 @@ async fn check_namespaces(
              move: `baoctl docs auto-unseal`"
                 .to_owned(),
         ),
+        Some(_) if ctx.lacks_keys() => {
+            findings.remedy = Some(Remedy::OtherKeys);
+            Some("their tables have to be encrypted again, which needs the unseal keys: give them with --keys-file".to_owned())
+        }
         Some(server) => find_namespace_obstacle(ctx, server, findings).await?,
         // An earlier check has reported why the server cannot be asked.
         None => None,

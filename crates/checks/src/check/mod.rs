@@ -16,6 +16,7 @@ mod joining_server;
 mod keys;
 mod migrator;
 mod next_start;
+mod offline;
 mod origin;
 mod other_cluster;
 mod other_release;
@@ -50,6 +51,7 @@ pub use damage::list_damage;
 pub use data::{NAMESPACE_RUNBOOK, NOT_MOVED, TESTED_VERSION};
 pub use external::require_all_rows;
 pub use health::{HealthCheck, has_moved, judge_snapshot};
+pub use offline::find_nothing_to_move;
 pub use other_release::{find_source_reconcilers, split_source_reconcilers};
 pub use overwrite::check_replacement;
 pub use repository::{

@@ -71,6 +71,11 @@ pub(super) async fn check(
         );
         let hint = "if you have moved the data by hand, keep the data directory: `baoctl docs moved-by-hand`";
         findings.fail(id, why, hint);
+    } else if ctx.is_offline() && !ctx.platform.volume(&ctx.first()?).await?.raft_files {
+        findings.pass(
+            id,
+            "the configuration is on Raft already, and no server has started on it",
+        );
     } else {
         let does = match other {
             OtherCluster::Down => "serves no clients yet",

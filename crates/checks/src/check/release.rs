@@ -124,7 +124,10 @@ pub(super) async fn check_switch(ctx: &Context, switch: &RaftSwitch, findings: &
     if let Some(plan) = findings.accept(id, plan, "fix that and run the checks again") {
         let calls = plan.calls.len();
         let found = if plan.is_manual {
-            format!("the switch to Raft takes {calls} changes, to be made by you")
+            format!(
+                "the switch to Raft takes {}, to be made by you",
+                counted(calls, "change")
+            )
         } else {
             format!("the switch to Raft succeeds as a dry run, {calls} calls")
         };

@@ -35,7 +35,10 @@ pub(super) async fn check(
         findings.fail("server-unsealed", problem, hint);
         return Ok(None);
     }
-    if has_no_storage {
+    if ctx.is_offline() {
+        let found = "no server is asked: the run makes the writes of one that still runs fail";
+        findings.pass("server-unsealed", found);
+    } else if has_no_storage {
         findings.warn(
             "server-unsealed",
             format!(
@@ -84,9 +87,24 @@ pub(super) async fn check_data(
         cluster_name: None,
         cluster_id: None,
     };
+    if ctx.is_offline() {
+        ctx.set_offline_run(!recovery_seal);
+        if let Err(why) = ctx.platform.check_is_stopped() {
+            let hint = "it does not have the old data. The run keeps what it holds";
+            findings.fail("server-unsealed", why.to_string(), hint);
+        }
+    }
     check_seal(ctx, findings, &status).await?;
     if recovery_seal {
         super::seal::warn_of_closed_data("keys-data", findings);
+        return Ok(Some(status));
+    } else if ctx.lacks_keys() {
+        findings.warn(
+            "keys-data",
+            "there are no unseal keys: each byte is compared, but no unseal is tried, and the audit devices and plugins \
+             are not checked",
+            "give the keys with --keys-file or --ask-keys. From OpenBao 2.7 on, LDAP, RADIUS and Kerberos need their plugins",
+        );
         return Ok(Some(status));
     }
     let Some(keys) = check_shares(ctx, findings, status.t).await? else {
@@ -135,7 +153,9 @@ pub(super) async fn check_data(
     findings.pass("keys-data", "the unseal shares open the data directory");
     let configuration = data.read_configuration().await?;
     let needs_root = !configuration.namespaces.is_empty() && !ctx.has_action("write-store");
-    check_token(ctx, &data, &keys, needs_root, findings).await?;
+    if !ctx.is_offline() {
+        check_token(ctx, &data, &keys, needs_root, findings).await?;
+    }
     check_audit(ctx, &status, &configuration.audit, findings).await?;
     if let Some(older) = check_downgrade(ctx, &status.version, &configuration, findings).await? {
         status.version = older;

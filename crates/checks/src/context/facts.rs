@@ -12,9 +12,9 @@ use super::external::{ConsulPrefix, CountedRows, ExternalStorage, PostgresTable,
 use super::{
     Achievement, AutoSeal, AwaitedPromotion, CheckedCluster, CheckedContents, ChosenStore,
     Diagnosis, EndedToken, Error, FollowedSchedule, FormerImage, FormerShares, GivenUpFiles,
-    LeaderGap, LeftBehind, MadeToken, NewShares, OverwritePlan, RecoveredIndex, RestartFindings,
-    Result, RetiredShares, ReturnPoint, RolledMembers, ScheduleBranch, ScheduleTask, SilentMounts,
-    Timings, TriedChange, TriedSchedule, TriedSettings, VerifiedKeys,
+    LeaderGap, LeftBehind, MadeToken, NewShares, OfflineRun, OverwritePlan, RecoveredIndex,
+    RestartFindings, Result, RetiredShares, ReturnPoint, RolledMembers, ScheduleBranch,
+    ScheduleTask, SilentMounts, Timings, TriedChange, TriedSchedule, TriedSettings, VerifiedKeys,
 };
 use baoctl_bao::{AuditDevice, Mount};
 use baoctl_core::journal::State;
@@ -72,6 +72,7 @@ macro_rules! facts {
 facts! {
     Source: "source" from "preflight",
     AutoSeal: "auto-seal" from "preflight",
+    OfflineRun: "offline-run" from "preflight",
     ExternalStorage: "external-storage" from "preflight",
     ConsulPrefix: "consul-prefix" from "preflight",
     PostgresTable: "postgres-table" from "preflight",

@@ -95,9 +95,11 @@ impl Context {
             let data = self.platform.secret(name).await?;
             found.extend(data.as_ref().and_then(Keys::from_secret).map(Ok));
         }
-        if found.is_empty() {
+        if found.is_empty() && self.lacks_keys() {
+            return Ok(Keys::of_shares(Vec::new()));
+        } else if found.is_empty() {
             let nowhere = match self.platform.target().platform.as_str() {
-                "host" => "no unseal keys were given",
+                "host" | "offline" => "no unseal keys were given",
                 _ => "there is no unseal key in the unseal Secret or its stashed copy",
             };
             return Err(Error::with_remedy(

@@ -24,6 +24,7 @@ mod member_health;
 mod members;
 mod mount_answers;
 mod namespaces;
+mod offline;
 mod origin;
 mod outage_end;
 mod overwrite;
@@ -69,6 +70,7 @@ pub use member_health::{MemberHealth, ask_quorum, observe_member_health};
 pub use mount_answers::{MountAnswers, START_PLUGIN};
 pub(crate) use namespaces::MountedPlugin;
 pub use namespaces::{Namespaces, UNSEAL_NAMESPACE, name_all};
+pub use offline::OfflineRun;
 pub use origin::{CheckGroup, DataOrigin};
 pub use overwrite::{GIVE_UP_DATA, OverwritePlan, PLAN_OVERWRITE, SAVE_LAST_WRITES};
 pub use repair::{

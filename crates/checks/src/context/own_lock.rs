@@ -35,7 +35,7 @@ pub async fn remove_own_lock(ctx: &Context, armed: &Armed) -> Result<()> {
     let first = ctx.first()?;
     match ctx.platform.remove_entry(&first, KEY, armed).await {
         // A directory that did not take the lock refuses its removal, too.
-        Err(error) if lock.is_none() && !error.is_transient() => Ok(()),
+        Err(error) if lock.is_none() && !error.is_transient() && !ctx.is_offline() => Ok(()),
         removed => Ok(removed?),
     }
 }

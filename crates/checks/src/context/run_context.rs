@@ -404,7 +404,9 @@ impl Context {
 
 /// Returns the free bytes on the volume of a directory.
 pub fn free_bytes(directory: &Path) -> Result<u64> {
-    rustix::fs::statvfs(directory)
+    // A dry run may not have created it.
+    let existing = directory.ancestors().find(|it| it.exists());
+    rustix::fs::statvfs(existing.unwrap_or(directory))
         .map(|stat| stat.f_bavail.saturating_mul(stat.f_frsize))
         .map_err(|error| Error::refused(format!("{}: {error}", directory.display())))
 }

@@ -38,6 +38,8 @@ pub enum Property {
     NoRewind,
     /// A single voter does not need it.
     ForFollowers,
+    /// It acts on a running server or on what surrounds that, so an offline run leaves it out.
+    ForServer,
     /// It leaves server and release as they were, despite its impact.
     Harmless,
     /// It finds problems that `baoctl check` does not.

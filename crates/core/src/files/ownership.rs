@@ -26,7 +26,10 @@ pub fn copy_owner(model: &Path, to: &Path) -> Result<()> {
     let mut pending = vec![to.to_owned()];
     while let Some(path) = pending.pop() {
         let found = metadata(&path)?;
-        give_owner(&path, &found, &owner).map_err(file_error("change the owner of", &path))?;
+        // Any other user is the server's own, and cannot give a file away.
+        if rustix::process::geteuid().is_root() {
+            give_owner(&path, &found, &owner).map_err(file_error("change the owner of", &path))?;
+        }
         if let Some(label) = &label {
             write_attribute(&path, LABEL, label).map_err(file_error("label", &path))?;
         }

@@ -81,7 +81,7 @@ const COMMANDS: [Syntax; 22] = [
 
 const KEYS_FLAGS: [&str; 4] = ["--keys-file", "--keys-command", "--keys-fd", "--ask-keys"];
 const HOST_FLAGS: [&str; 3] = ["--unit", "--container", "--host"];
-const OTHER_TARGET_FLAGS: [&str; 4] = ["--context", "-n", "--release", "--work-dir"];
+const OTHER_TARGET_FLAGS: [&str; 5] = ["--context", "-n", "--release", "--work-dir", "--config"];
 /// The programs whose commands a sentence may ask for.
 const PROGRAMS: [&str; 8] = [
     "baoctl",

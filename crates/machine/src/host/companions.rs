@@ -40,6 +40,7 @@ impl Companions {
     fn search(runner: &Runner) -> Result<Self> {
         let mut found = Self::default();
         let mut next = match runner {
+            Runner::Offline(_) => return Ok(found),
             Runner::Unit(unit) => BTreeSet::from([unit.id.clone()]),
             Runner::Container(container) => {
                 found.containers = container.find_network_sharers()?;

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::edit::repair_for_raft;
 use super::installation::{Installation, Runner};
+use super::names::WAY_BESIDE_DATA;
 use super::text_files::is_configuration;
 use crate::local::{NODE_ID, RaftMember};
 use baoctl_core::files::{self, file_error};
@@ -14,6 +15,8 @@ use baoctl_platform::config::{self, RaftPeers, ServerConfig};
 use baoctl_platform::settings::name_of;
 use baoctl_platform::{Error, RaftSwitch, Result, bail, refused};
 
+/// The variable from which OpenBao's images take a configuration.
+pub(super) const INLINE_VARIABLE: &str = "BAO_LOCAL_CONFIG";
 /// The file of OpenBao's images with the text of `BAO_LOCAL_CONFIG`.
 const INLINE_FILE: &str = "local.json";
 /// The data directory of the Linux packages. Raft gets it, unless the old stanza has a `path`.
@@ -49,21 +52,20 @@ impl Configuration {
             let text = files::read_text(&path).map_err(file_error("read", &path))?;
             let object = parse(&text, &path.display().to_string())?;
             if config::has_storage(&object) {
-                if let Some((earlier, ..)) = storage.replace((path.clone(), text, object)) {
-                    bail!(
-                        "both {} and {} have a storage stanza: remove the one that the server does \
-                         not use",
-                        earlier.display(),
-                        path.display()
-                    );
-                }
+                set_storage(&mut storage, (path, text, object))?;
             } else {
                 others.push(object);
                 other_texts.insert(path, text);
             }
         }
         if let Some(text) = &installation.setup.inline_config {
-            others.push(parse(text, "BAO_LOCAL_CONFIG")?);
+            let object = parse(text, INLINE_VARIABLE)?;
+            if installation.is_offline() && config::has_storage(&object) {
+                let inline = (INLINE_VARIABLE.into(), text.clone(), object);
+                set_storage(&mut storage, inline)?;
+            } else {
+                others.push(object);
+            }
         }
         let Some((file, text, object)) = storage else {
             return Err(no_storage(installation, &others));
@@ -103,6 +105,11 @@ impl Configuration {
     pub fn with_file(mut self, file: &Path, text: String) -> Self {
         *self.other_texts.get_mut(file).unwrap_or(&mut self.text) = text;
         self
+    }
+
+    /// True if the storage stanza is in the variable, and in no file.
+    pub fn is_inline(&self) -> bool {
+        self.file == Path::new(INLINE_VARIABLE)
     }
 
     /// Returns the text of each file.
@@ -184,7 +191,7 @@ impl Configuration {
         ];
         let missing = missing.into_iter().filter(|(_, now, _)| now.is_none());
         let peers = RaftPeers {
-            node_id: Some(host.clone()),
+            node_id: Some(installation.name_node()),
             attributes: missing.map(|(name, _, value)| (name, value)).collect(),
             ..RaftPeers::default()
         };
@@ -200,12 +207,14 @@ impl Configuration {
             text.replace_range(storage.body.clone(), &body);
         }
         text = config::switch_to_raft(&text, switch, &peers)?;
-        let is_kept = |it: &(PathBuf, String)| it.0 != self.file || now.storage == "raft";
+        // The copy for the rollback of an offline server must not have its passwords.
+        let is_rewritten = now.storage != "raft" && !installation.is_offline();
+        let is_kept = |it: &(PathBuf, String)| it.0 != self.file || !is_rewritten;
         for (file, text) in self.texts().into_iter().filter(is_kept) {
             ensure_no_initialize(&text, &file.display().to_string())?;
         }
         if let Some(text) = &installation.setup.inline_config {
-            ensure_no_initialize(text, "BAO_LOCAL_CONFIG")?;
+            ensure_no_initialize(text, INLINE_VARIABLE)?;
         }
         // A file that is on Raft already is never written.
         if text != self.text {
@@ -222,6 +231,22 @@ impl Configuration {
             problems.join("; ")
         )
     }
+}
+
+/// The origin, the text and the contents of the part with the storage stanza.
+type StoragePart = (PathBuf, String, Object);
+
+/// Refuses a second part with a storage stanza.
+fn set_storage(found: &mut Option<StoragePart>, part: StoragePart) -> Result<()> {
+    if let Some((earlier, ..)) = found {
+        bail!(
+            "both {} and {} have a storage stanza: remove the one that the server does not use",
+            earlier.display(),
+            part.0.display()
+        );
+    }
+    *found = Some(part);
+    Ok(())
 }
 
 /// Refuses `initialize` in a text that the switch does not write.
@@ -268,7 +293,7 @@ fn no_storage(installation: &Installation, others: &[Object]) -> Error {
             "the storage stanza of {name} is in its variable BAO_LOCAL_CONFIG, which baoctl cannot \
              change: the container keeps it for ever. {first}, remove the variable and create the \
              container again, for example with `docker compose up -d`. If the server runs then, \
-             unseal it. Then repeat this command"
+             unseal it. Then repeat this command. Or {WAY_BESIDE_DATA}"
         );
     }
     let paths = installation.setup.process.config();
@@ -292,7 +317,7 @@ fn list_files(installation: &Installation) -> Result<Vec<PathBuf>> {
     for path in &installation.setup.process.config() {
         // A directory inside a container may have files that are mounted one by one.
         let mounted = match &installation.runner {
-            Runner::Unit(_) => Vec::new(),
+            Runner::Unit(_) | Runner::Offline(_) => Vec::new(),
             Runner::Container(container) => container.mounts_in(path),
         };
         match installation.locate(path) {

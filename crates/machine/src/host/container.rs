@@ -16,6 +16,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 pub(super) use self::compose::ComposeService;
+use super::names::WAY_BESIDE_DATA;
 use super::process::{Companions, RunningServer, ServerProcess, ServerSetup, is_bao};
 use super::program::{blocking, output, run, run_async};
 use crate::local::Service;
@@ -288,7 +289,7 @@ impl Container {
         if self.found.host_config.auto_remove {
             bail!(
                 "the container {name} is removed when it stops (`--rm`), so baoctl could not start \
-                 it again: create it without that option"
+                 it again. Create it without that option, or {WAY_BESIDE_DATA}"
             );
         }
         let command = format!("{:?}", self.command().collect::<Vec<_>>());

@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use super::container::Container;
-use super::names::TRIAL_PREFIX;
+use super::names::{TRIAL_PREFIX, WAY_BESIDE_DATA};
+use super::offline::{self, OfflineServer};
 use super::process::ServerSetup;
 use super::unit::{SYSTEMCTL, Unit};
 use crate::local::Service;
@@ -27,6 +28,8 @@ pub(super) enum Runner {
     Unit(Unit),
     /// A container of Podman or Docker.
     Container(Container),
+    /// Something that baoctl does not see.
+    Offline(OfflineServer),
 }
 
 impl Installation {
@@ -40,7 +43,7 @@ impl Installation {
         let path = &self.resolve(path);
         self.locate(path).map_err(|error| match &self.runner {
             Runner::Container(it) => it.describe_lost_volumes(path).map_or(error, Error::Refused),
-            Runner::Unit(_) => error,
+            Runner::Unit(_) | Runner::Offline(_) => error,
         })
     }
 
@@ -48,7 +51,7 @@ impl Installation {
     pub fn locate(&self, path: &Path) -> Result<PathBuf> {
         let path = self.resolve(path);
         match &self.runner {
-            Runner::Unit(_) => Ok(path),
+            Runner::Unit(_) | Runner::Offline(_) => Ok(path),
             Runner::Container(container) => container.locate(&path),
         }
     }
@@ -79,7 +82,7 @@ impl Runner {
             (None, _) => Err(refused!(
                 "found no systemd unit that runs `bao server`, and no container whose image, \
                  command or volumes name OpenBao. If this machine has one, name it with --unit \
-                 NAME or --container NAME"
+                 NAME or --container NAME. For Podman without root, Docker Desktop and others: {WAY_BESIDE_DATA}"
             )),
             (Some(_), false) => Err(Error::SeveralServers(flags)),
         }
@@ -90,6 +93,7 @@ impl Runner {
         match self {
             Self::Unit(unit) => unit.name(),
             Self::Container(container) => container.name(),
+            Self::Offline(_) => offline::NAME,
         }
     }
 
@@ -98,6 +102,7 @@ impl Runner {
         let setup = match &self {
             Self::Unit(unit) => unit.describe(work_dir),
             Self::Container(container) => container.describe(work_dir),
+            Self::Offline(server) => server.describe(),
         }?;
         Ok(Installation {
             name: self.name().to_owned(),
@@ -111,13 +116,14 @@ impl Runner {
         match self {
             Self::Unit(unit) => unit,
             Self::Container(container) => container,
+            Self::Offline(server) => server,
         }
     }
 
     /// Returns the program that starts and stops the server.
     pub fn manager(&self) -> &'static str {
         match self {
-            Self::Unit(_) => SYSTEMCTL,
+            Self::Unit(_) | Self::Offline(_) => SYSTEMCTL,
             Self::Container(container) => container.engine,
         }
     }
@@ -127,6 +133,7 @@ impl Runner {
         match self {
             Self::Unit(unit) => format!("--unit {}", unit.name()),
             Self::Container(container) => format!("--container {}", container.name()),
+            Self::Offline(server) => server.flag(),
         }
     }
 }

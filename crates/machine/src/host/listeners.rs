@@ -15,7 +15,7 @@ impl HostPlatform {
     /// Returns the URL of the listener of a configuration.
     pub(super) fn locate_listener(&self, config: &ServerConfig) -> Result<String> {
         let (host, port) = match &self.installation.runner {
-            Runner::Unit(_) => (config.host.clone(), config.port.to_string()),
+            Runner::Unit(_) | Runner::Offline(_) => (config.host.clone(), config.port.to_string()),
             Runner::Container(container) => container.address(config.port)?,
         };
         let scheme = if config.tls { "https" } else { "http" };
@@ -28,6 +28,10 @@ impl HostPlatform {
         member: &str,
         config: &Configuration,
     ) -> Result<HttpNode> {
+        if self.installation.is_offline() {
+            // Nothing calls it: this address may be that of any server, and the files may be elsewhere.
+            return Ok(HttpNode::new(member, "http://127.0.0.1:0")?);
+        }
         if config.parsed.needs_client_certificate && !has_client_certificate() {
             bail!(
                 "the listener of {member} has `tls_require_and_verify_client_cert`: {CLIENT_CERTIFICATE_HINT}"
@@ -45,6 +49,9 @@ impl HostPlatform {
 #[async_trait]
 impl Network for HostPlatform {
     async fn list_addresses(&self) -> Result<Vec<ClientAddress>> {
+        if self.installation.is_offline() {
+            return Ok(Vec::new());
+        }
         let (mut config, member) = (self.configuration()?, &self.installation.name);
         let (body, mut addresses) = (config.merge_all()?, Vec::new());
         for listener in body.blocks(&["listener"]) {

@@ -10,6 +10,7 @@ mod listeners;
 mod names;
 mod new_image;
 mod next_start;
+mod offline;
 mod platform;
 mod process;
 mod program;
@@ -26,4 +27,5 @@ mod trial;
 mod unit;
 mod writable;
 
+pub use names::WAY_BESIDE_DATA;
 pub use platform::{HostPlatform, WORK};

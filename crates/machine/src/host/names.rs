@@ -1,4 +1,8 @@
-//! The names by which the rest of the platform knows the trial.
+//! The names by which the rest of the platform knows the trial, and the way around its refusals.
+
+/// The end of each refusal that `--config` would cure.
+pub const WAY_BESIDE_DATA: &str = "stop the server, and run `baoctl migrate-raft --config FILE` beside its data, as \
+                                   `baoctl docs containers` shows";
 
 /// The beginning of the names of trial units and containers.
 pub(super) const TRIAL_PREFIX: &str = "baoctl-trial-";

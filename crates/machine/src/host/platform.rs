@@ -52,15 +52,19 @@ impl HostPlatform {
             Some(named) => std::path::absolute(named).map_err(files::file_error("find", named))?,
             None => Path::new(WORK).join(runner.name()),
         };
-        Ok(Self {
-            installation: runner.describe(&work_dir)?,
+        Ok(Self::new(runner.describe(&work_dir)?, work_dir))
+    }
+
+    pub(super) fn new(installation: Installation, work_dir: PathBuf) -> Self {
+        Self {
+            installation,
             run_dir: work_dir.join("run"),
             work_dir,
             version: OnceCell::new(),
             source: SourceDirectory::default(),
             reads: OnceLock::new(),
             observe_only: false,
-        })
+        }
     }
 
     /// Returns the flag that names the server, for example `--unit openbao`.
@@ -70,7 +74,11 @@ impl HostPlatform {
 
     /// Reads the server's configuration.
     pub(super) fn configuration(&self) -> Result<Configuration> {
-        Configuration::read(&self.installation)
+        let now = Configuration::read(&self.installation)?;
+        if self.is_offline() {
+            return self.add_recorded_switch(now);
+        }
+        Ok(now)
     }
 
     /// Returns an empty file that belongs to the user of the trial's server.
@@ -129,7 +137,9 @@ impl Machine for HostPlatform {
 
     fn program(&self) -> PathBuf {
         match &self.installation.runner {
-            Runner::Unit(_) => PathBuf::from(&self.installation.setup.process.program),
+            Runner::Unit(_) | Runner::Offline(_) => {
+                PathBuf::from(&self.installation.setup.process.program)
+            }
             Runner::Container(container) => self
                 .work_dir
                 .join("program")
@@ -167,6 +177,9 @@ impl Machine for HostPlatform {
     }
 
     fn service(&self, _member: &str) -> Result<Box<dyn Service>> {
+        if let Runner::Offline(server) = &self.installation.runner {
+            return Ok(Box::new(server.clone()));
+        }
         Ok(Box::new(HostService {
             runner: self.installation.runner.clone(),
             file: self.companions_file(),
@@ -190,6 +203,10 @@ impl Machine for HostPlatform {
         let tried = (!is_private).then(|| self.owner_file());
         let mut models = tried.into_iter().chain([keyring]);
         Ok(models.find(|it| it.exists()).unwrap_or(data))
+    }
+
+    fn needs_fence(&self) -> bool {
+        self.is_offline()
     }
 
     async fn run_on_storage(&self, task: StorageTask) -> Result<bool> {
@@ -225,11 +242,22 @@ impl Machine for HostPlatform {
 #[async_trait]
 impl Platform for HostPlatform {
     fn scheduler(&self) -> Option<&dyn baoctl_platform::Scheduler> {
-        Some(self)
+        (!self.is_offline()).then_some(self)
     }
 
     fn repairs(&self) -> Option<&dyn baoctl_platform::Repairs> {
-        Some(self)
+        (!self.is_offline()).then_some(self)
+    }
+
+    fn is_offline(&self) -> bool {
+        self.installation.is_offline()
+    }
+
+    fn check_is_stopped(&self) -> Result<()> {
+        if self.is_offline() {
+            self.check_store_is_closed()?;
+        }
+        Ok(())
     }
 
     fn stores(&self) -> Option<&dyn baoctl_platform::Stores> {
@@ -243,9 +271,16 @@ impl Platform for HostPlatform {
     fn target(&self) -> Target {
         let name = &self.installation.name;
         let data = self.configuration().map(|config| config.parsed.path);
+        let (platform, context) = if self.is_offline() {
+            // Each container has another host name.
+            let data = self.files(name).map(|it| it.data().display().to_string());
+            ("offline", data.ok())
+        } else {
+            ("host", System::host_name().ok())
+        };
         Target {
-            platform: "host".to_owned(),
-            context: System::host_name().unwrap_or_default(),
+            platform: platform.to_owned(),
+            context: context.unwrap_or_default(),
             namespace: name.clone(),
             release: name.clone(),
             // A server with another data directory is another one.
@@ -254,16 +289,22 @@ impl Platform for HostPlatform {
     }
 
     fn address(&self) -> String {
-        self.address_of(&self.installation.name).unwrap_or_default()
+        let address = self.address_of(&self.installation.name).ok();
+        address.filter(|_| !self.is_offline()).unwrap_or_default()
     }
 
     fn run_dir(&self) -> &Path {
         // There is no error to return here. The first use of the directory reports it.
-        let _ = files::create_run_directory(&self.run_dir);
+        if !(self.observe_only && self.is_offline()) {
+            let _ = files::create_run_directory(&self.run_dir);
+        }
         &self.run_dir
     }
 
     fn cluster_address(&self) -> Result<Option<ClusterAddress>> {
+        if self.is_offline() {
+            return Ok(None);
+        }
         self.configuration()?.cluster_address(&self.installation)
     }
 

@@ -16,6 +16,7 @@ use baoctl_core::files;
 use baoctl_core::journal::Armed;
 use baoctl_core::model::{Meter, StorageKind, quote};
 use baoctl_platform::config::disable_standby_reads;
+use baoctl_platform::config::seal::{from_record, to_record};
 use baoctl_platform::prelude::*;
 use baoctl_platform::standbys::Standbys;
 use baoctl_platform::{
@@ -26,6 +27,8 @@ use baoctl_platform::{
 const SAVED: &str = "configuration-";
 /// The name of the repaired text of a file that was set back.
 pub(super) const ON_RAFT: &str = "on-raft";
+/// The name of the text from before the switch, after a rollback that has kept edits.
+const WITHOUT_EDITS: &str = "without-edits";
 /// Variables that would overrule the configuration on Raft.
 const VARIABLES: [&str; 3] = ["RAFT_PATH", "RAFT_NODE_ID", "CLUSTER_ADDR"];
 
@@ -46,22 +49,30 @@ impl ReleaseControl for HostPlatform {
 
     fn node_id(&self, _member: &str) -> Result<String> {
         let named = self.configuration()?.parsed.node_id;
-        Ok(named.unwrap_or_else(|| self.installation.setup.host.clone()))
+        Ok(named.unwrap_or_else(|| self.installation.name_node()))
     }
 
     async fn previous_release(&self) -> Result<PreviousRelease> {
         let config = self.configuration()?;
         let is_changed = kind_of(&config) != StorageKind::Raft;
+        let mut content = json!({"file": config.file.to_string_lossy()});
+        if self.is_manual(&config)? {
+            content["manual"] = true.into();
+        }
         Ok(PreviousRelease {
             revision: config.revision(),
-            content: is_changed.then(|| json!({"file": config.file.to_string_lossy()})),
+            content: is_changed.then_some(content),
         })
     }
 
     async fn switch_calls(&self, _: &RaftSwitch) -> Result<Vec<String>> {
-        let (file, name) = (self.configuration()?.file, &self.installation.name);
+        let (config, name) = (self.configuration()?, &self.installation.name);
+        let file = config.file.display();
+        if self.is_manual(&config)? {
+            return Ok(vec![format!("print the change of {file}: storage raft")]);
+        }
         Ok(vec![
-            format!("write {}: storage raft", file.display()),
+            format!("write {file}: storage raft"),
             format!("leave {name} as it is until its next restart"),
         ])
     }
@@ -69,13 +80,16 @@ impl ReleaseControl for HostPlatform {
     async fn preview_switch(&self, switch: &RaftSwitch) -> Result<SwitchPlan> {
         let config = self.configuration()?;
         let text = self.edit(&config, switch)?;
-        if text != config.text && !self.can_keep_edit(&config.file)? {
+        if text != config.text && !self.is_offline() && !self.can_keep_edit(&config.file)? {
             let why = self.describe_overwrite(&config.file);
             bail!("{why}. If the step is gone, or keeps the storage stanza, `touch` the file");
         }
         let file = config.file.display().to_string();
         let calls = self.switch_calls(switch).await?;
-        Ok(SwitchPlan::new(calls, &file, [&config.text, &text], "raft"))
+        Ok(SwitchPlan {
+            is_manual: text != config.text && self.is_manual(&config)?,
+            ..SwitchPlan::new(calls, &file, [&config.text, &text], "raft")
+        })
     }
 
     async fn switch_to_raft(
@@ -96,13 +110,13 @@ impl ReleaseControl for HostPlatform {
             files::write_private(&self.external_file(), config.text.as_bytes())?;
         }
         // A rollback needs the file as it is now.
-        files::write_private(&self.saved(&previous.revision), config.text.as_bytes())?;
-        Ok(files::replace_content(&config.file, text.as_bytes())?)
+        self.save_text(&previous.revision, &config.text)?;
+        self.write_text(&config, &text, Some(switch))
     }
 
     async fn check_previous(&self, previous: &PreviousRelease) -> Result<()> {
         let config = self.configuration()?;
-        if self.plan_return(&config, previous)?.is_some() {
+        if self.plan_return(&config, previous)?.is_some() && !self.is_offline() {
             check_replaceable(&config.file)?;
         }
         Ok(())
@@ -113,10 +127,16 @@ impl ReleaseControl for HostPlatform {
         change: ReleaseChange<'_>,
         previous: &PreviousRelease,
     ) -> Result<Option<String>> {
-        if !matches!(change, ReleaseChange::SwitchBack) {
+        let config = self.configuration()?;
+        if self.is_manual(&config)? {
+            let text = match change {
+                ReleaseChange::SwitchToRaft(switch) => Some(self.switch_text(&config, switch)?),
+                ReleaseChange::SwitchBack => self.plan_return(&config, previous)?.map(|it| it.text),
+            };
+            return text.map_or(Ok(None), |it| self.describe_change(&it));
+        } else if !matches!(change, ReleaseChange::SwitchBack) {
             return Ok(None);
         }
-        let config = self.configuration()?;
         let edited = self
             .plan_return(&config, previous)?
             .filter(|it| it.is_edited);
@@ -138,11 +158,13 @@ impl ReleaseControl for HostPlatform {
     ) -> Result<()> {
         let config = self.configuration()?;
         if let Some(plan) = self.plan_return(&config, previous)? {
-            files::write_private(&self.saved(&config.revision()), config.text.as_bytes())?;
+            self.save_text(&config.revision(), &config.text)?;
             if plan.is_edited {
-                files::write_private(&self.fallback_file(), plan.old.as_bytes())?;
+                self.save_text(WITHOUT_EDITS, &plan.old)?;
             }
-            files::replace_content(&config.file, plan.text.as_bytes())?;
+            self.write_text(&config, &plan.text, None)?;
+        } else if self.is_offline() {
+            self.record_switch(None)?;
         } else {
             // A run that was killed may have left a file that it did not finish.
             let unfinished = config.file.canonicalize();
@@ -202,7 +224,11 @@ impl HostPlatform {
                 config.file.display()
             );
         };
-        let old = config.with_text(String::from_utf8_lossy(&old).into_owned())?;
+        let mut old = String::from_utf8_lossy(&old).into_owned();
+        if self.is_offline() {
+            old = from_record(&old, &config.text)?;
+        }
+        let old = config.with_text(old)?;
         let switch = RaftSwitch::new(1, config.parsed.max_entry_size);
         let switched = self.switch_text(&old, &switch)?;
         Ok(Some(ReturnedFile {
@@ -210,6 +236,27 @@ impl HostPlatform {
             is_edited: switched != config.text,
             old: old.text,
         }))
+    }
+
+    /// Keeps a text of the configuration. On the data's volume it gets no credentials.
+    fn save_text(&self, name: &str, text: &str) -> Result<()> {
+        let record = self.is_offline().then(|| to_record(text));
+        let text = record.as_deref().unwrap_or(text);
+        Ok(files::write_private(&self.saved(name), text.as_bytes())?)
+    }
+
+    /// Gives the file with the storage stanza the text of a switch, or with `None` of its undo.
+    fn write_text(
+        &self,
+        now: &Configuration,
+        text: &str,
+        switch: Option<&RaftSwitch>,
+    ) -> Result<()> {
+        if !self.is_offline() {
+            return Ok(files::replace_content(&now.file, text.as_bytes())?);
+        }
+        self.write_if_possible(now, text)?;
+        self.record_switch(switch)
     }
 
     /// True unless each start overwrites the file. Refuses one that cannot be replaced.
@@ -285,7 +332,7 @@ impl HostPlatform {
 
     /// Returns the text from before the switch, from a rollback that kept edits to the next start.
     pub(super) fn fallback_file(&self) -> PathBuf {
-        self.saved("without-edits")
+        self.saved(WITHOUT_EDITS)
     }
 
     /// Returns the copy of the file with an external storage, from the switch to the cleanup.
@@ -324,7 +371,9 @@ impl HostPlatform {
         }
         let is_overruled = |name: &&String| {
             let name = name.strip_prefix("BAO_").or(name.strip_prefix("VAULT_"));
-            name.is_some_and(|name| VARIABLES.contains(&name))
+            // A single voter leads at any address, and the trial has that variable too.
+            let is_harmless = self.is_offline() && name == Some("CLUSTER_ADDR");
+            name.is_some_and(|name| VARIABLES.contains(&name)) && !is_harmless
         };
         if let Some(name) = self.installation.setup.variables.iter().find(is_overruled) {
             bail!(

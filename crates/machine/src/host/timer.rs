@@ -306,7 +306,7 @@ impl Scheduler for HostPlatform {
         write_private(&self.timer_directory().join("save.sh"), script.as_bytes())?;
         let server = match &self.installation.runner {
             Runner::Unit(it) => &it.id,
-            Runner::Container(_) => "docker.service podman-restart.service",
+            Runner::Container(_) | Runner::Offline(_) => "docker.service podman-restart.service",
         };
         let restart = if can_repeat()? { "on-failure" } else { "no" };
         let service = format!(

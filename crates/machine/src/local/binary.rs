@@ -35,6 +35,16 @@ pub fn find_bao(explicit: Option<&Path>, storage: StorageKind) -> Result<PathBuf
         .ok_or_else(|| missing(Path::new("bao"), searched))
 }
 
+/// Finds the program of an installed server: that of `BAOCTL_BAO`, or else the one on `PATH`.
+pub(crate) fn find_named_bao() -> Result<PathBuf> {
+    let named = std::env::var_os("BAOCTL_BAO").filter(|value| !value.is_empty());
+    let found = named.map(PathBuf::from).or_else(find_on_path);
+    found.ok_or_else(|| Error::MissingProgram {
+        program: "bao".to_owned(),
+        why: "it is not on the PATH. Run baoctl in the server's own image, or name the program in BAOCTL_BAO".to_owned(),
+    })
+}
+
 fn missing(program: &Path, why: &str) -> Error {
     Error::MissingProgram {
         program: program.display().to_string(),

@@ -11,7 +11,7 @@ use baoctl_core::files::{file_error, read_if_exists, write_private};
 use baoctl_platform::{Result, refused};
 
 /// Writes a value to a private file, which is replaced whole.
-pub(super) fn write(path: &Path, value: &impl Serialize) -> Result<()> {
+pub(crate) fn write(path: &Path, value: &impl Serialize) -> Result<()> {
     let mut bytes = serde_json::to_vec_pretty(value)
         .map_err(|error| file_error("write", path)(io::Error::other(error)))?;
     bytes.push(b'\n');
@@ -19,7 +19,7 @@ pub(super) fn write(path: &Path, value: &impl Serialize) -> Result<()> {
 }
 
 /// Reads a value; `None` if the file does not exist.
-pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
+pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>> {
     read_translated(path, |_| ())
 }
 

@@ -56,6 +56,11 @@ impl NodeFiles {
         self.data.clone()
     }
 
+    /// The files of file storage, on the data volume.
+    pub fn file_data(&self) -> PathBuf {
+        super::fence::locate_files(&self.data)
+    }
+
     /// The `pebbledb` store, on the data volume.
     pub fn store(&self) -> PathBuf {
         self.data().join(self.store)

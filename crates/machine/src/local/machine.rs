@@ -58,6 +58,10 @@ pub(crate) trait Machine: Servers + Volumes + Sized {
     fn owner_model(&self, member: &str) -> Result<PathBuf> {
         Ok(self.files(member)?.data())
     }
+    /// True if a server that baoctl cannot stop may still run on the source's data.
+    fn needs_fence(&self) -> bool {
+        false
+    }
     /// True if the source keeps its data in a `pebbledb` store.
     fn is_on_pebbledb(&self) -> Result<bool>;
     /// True if the next server starts on such a store.
@@ -69,7 +73,7 @@ pub(crate) trait Machine: Servers + Volumes + Sized {
         Ok(self
             .chosen_source()
             .get()
-            .unwrap_or(self.files(member)?.data()))
+            .unwrap_or(self.files(member)?.file_data()))
     }
     /// Returns the directory that gets a copy of the source's external storage, if it has one.
     fn find_external_copy(&self) -> Result<Option<PathBuf>> {
@@ -83,7 +87,7 @@ pub(crate) trait Machine: Servers + Volumes + Sized {
         } else if self.is_on_pebbledb()? {
             return super::pebbledb::convert_store(&self.program(), &node, meter).await;
         }
-        Ok(self.find_external_copy()?.unwrap_or(node.data()))
+        Ok(self.find_external_copy()?.unwrap_or(node.file_data()))
     }
     /// Works on the source's external storage. Returns false if it has none.
     async fn run_on_storage(&self, _: StorageTask) -> Result<bool> {

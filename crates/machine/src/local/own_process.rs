@@ -54,19 +54,7 @@ impl Service for OwnProcess {
     }
 
     async fn log_tail(&self, lines: usize) -> Result<Vec<String>> {
-        let path = self.files.log();
-        if !path.exists() {
-            return Ok(Vec::new());
-        }
-        let mut bytes = Vec::new();
-        let read = File::open(&path).and_then(|mut file| {
-            let length = file.metadata()?.len();
-            file.seek(SeekFrom::Start(length.saturating_sub(LOG_TAIL)))?;
-            file.read_to_end(&mut bytes)
-        });
-        read.map_err(file_error("read", &path))?;
-        let text = String::from_utf8_lossy(&bytes);
-        Ok(text.lines().tail(lines).map(str::to_owned).collect())
+        read_log_tail(&self.files, lines)
     }
 
     fn log_hint(&self) -> String {
@@ -74,8 +62,25 @@ impl Service for OwnProcess {
     }
 }
 
+/// Returns the last lines of a node's log.
+pub(crate) fn read_log_tail(files: &NodeFiles, lines: usize) -> Result<Vec<String>> {
+    let path = files.log();
+    if !path.exists() {
+        return Ok(Vec::new());
+    }
+    let mut bytes = Vec::new();
+    let read = File::open(&path).and_then(|mut file| {
+        let length = file.metadata()?.len();
+        file.seek(SeekFrom::Start(length.saturating_sub(LOG_TAIL)))?;
+        file.read_to_end(&mut bytes)
+    });
+    read.map_err(file_error("read", &path))?;
+    let text = String::from_utf8_lossy(&bytes);
+    Ok(text.lines().tail(lines).map(str::to_owned).collect())
+}
+
 /// Finds the running server of a node.
-pub(super) fn find_instance(files: &NodeFiles) -> Result<Option<Instance>> {
+pub(crate) fn find_instance(files: &NodeFiles) -> Result<Option<Instance>> {
     let running = process::find(files)?;
     Ok(running.map(|running| Instance {
         id: format!("{}-{}", running.pid, running.start_time),

@@ -46,16 +46,23 @@ enum Record {
 
 /// Starts `bao server`. The configuration is written, and no server of this node runs.
 pub(super) fn spawn(program: &Path, node: &NodeFiles) -> Result<()> {
-    let log = files::open_private(&node.log())?;
-    let errors = log.try_clone().map_err(file_error("open", &node.log()))?;
-    json::write(&node.process(), &Record::Starting)?;
     let inherit = |name| Some((name, std::env::var_os(name)?));
     let mut command = Command::new(program);
     command
-        .args(arguments(node))
+        .arg("server")
         .current_dir(node.directory())
         .env_clear()
-        .envs(["PATH", "HOME"].into_iter().filter_map(inherit))
+        .envs(["PATH", "HOME"].into_iter().filter_map(inherit));
+    spawn_command(command, node)
+}
+
+/// Starts a `bao server` with the node's configuration as its last argument.
+pub(crate) fn spawn_command(mut command: Command, node: &NodeFiles) -> Result<()> {
+    let log = files::open_private(&node.log())?;
+    let errors = log.try_clone().map_err(file_error("open", &node.log()))?;
+    json::write(&node.process(), &Record::Starting)?;
+    command
+        .arg(name_config(node))
         .stdin(Stdio::null())
         .stdout(log)
         .stderr(errors)
@@ -90,7 +97,7 @@ pub(super) fn find(node: &NodeFiles) -> Result<Option<Running>> {
 }
 
 /// Shuts the node's server down, kills it if that takes too long, and waits until it is gone.
-pub(super) async fn stop(node: &NodeFiles) -> Result<()> {
+pub(crate) async fn stop(node: &NodeFiles) -> Result<()> {
     let signals = [
         (Signal::TERM, SHUTDOWN_TIMEOUT),
         (Signal::KILL, KILL_TIMEOUT),
@@ -159,10 +166,10 @@ fn process_id(pid: u32) -> rustix::io::Result<rustix::process::Pid> {
         .ok_or(Errno::SRCH)
 }
 
-fn arguments(node: &NodeFiles) -> [OsString; 2] {
+fn name_config(node: &NodeFiles) -> OsString {
     let mut config = OsString::from("-config=");
     config.push(node.config());
-    [OsString::from("server"), config]
+    config
 }
 
 fn read_processes(processes: ProcessesToUpdate<'_>) -> Option<System> {
@@ -231,7 +238,8 @@ fn is_running(running: Running, node: &NodeFiles) -> bool {
 
 fn is_server_of(process: &sysinfo::Process, node: &NodeFiles) -> bool {
     // A script that starts the server has its interpreter in front.
-    process.cmd().ends_with(&arguments(node))
+    let words = process.cmd();
+    words.contains(&"server".into()) && words.last() == Some(&name_config(node))
 }
 
 /// Finds a server whose start was not recorded, because `baoctl` was killed.

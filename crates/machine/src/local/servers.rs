@@ -22,7 +22,9 @@ use baoctl_core::journal::Armed;
 use baoctl_core::model::{SilentMeter, name_wait};
 use baoctl_platform::config::change_seals;
 use baoctl_platform::scratch::{RESTORED_LINE, ScratchStore};
-use baoctl_platform::{Instance, Result, ScratchOptions, ScratchServer, Servers, StartedScratch};
+use baoctl_platform::{
+    Instance, Platform, Result, ScratchOptions, ScratchServer, Servers, StartedScratch,
+};
 use baoctl_storage::barrier::offline::{EntryEdits, StoredCopy};
 
 /// Time for the scratch server to log a restore. A slower one is left to seal itself.
@@ -69,6 +71,7 @@ impl Servers for AnyMachine {
     }
 
     async fn stop_server(&self, member: &str, _armed: &Armed) -> Result<()> {
+        self.check_is_stopped()?;
         name_wait(format!("{member} to stop"), self.service(member)?.stop()).await
     }
 

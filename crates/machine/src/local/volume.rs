@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use duplicate::duplicate_item;
 
 use super::data_dir::{self, is_missing};
+use super::fence;
 use super::machine::Machine;
 use super::migrate::migrate;
 use super::platform::LocalPlatform;
@@ -19,7 +20,8 @@ use baoctl_core::journal::Armed;
 use baoctl_core::model::{Meter, SilentMeter};
 use baoctl_platform::external::{ROWS, RowCount, StorageTask};
 use baoctl_platform::pebbledb::{LOCK, PEBBLEDB_LOCK, is_pebbledb_file};
-use baoctl_platform::{Result, StagedData, Volume, Volumes, bail};
+use baoctl_platform::{Platform, Result, StagedData, Volume, Volumes, bail};
+use baoctl_storage::data_dir::STORES;
 use baoctl_storage::{DigestList, SavedStore, SourceState, StoreVoter};
 
 /// The Raft files in a data directory: the state, and a directory with log and snapshots.
@@ -104,6 +106,10 @@ impl Volumes for AnyMachine {
         if key == data_dir::MIGRATION_LOCK && self.run_on_storage(StorageTask::Lock).await? {
             return Ok(());
         }
+        // The lock comes last and goes last, so it shows that the whole fence stands.
+        if key == data_dir::MIGRATION_LOCK && self.needs_fence() {
+            fence::raise(&self.files(member)?.data())?;
+        }
         let path = self.entry_file(member, key)?;
         if let Some(directory) = path.parent() {
             files::create_private_directory(directory)?;
@@ -115,6 +121,9 @@ impl Volumes for AnyMachine {
     async fn remove_entry(&self, member: &str, key: &str, _armed: &Armed) -> Result<()> {
         if key == data_dir::MIGRATION_LOCK && self.run_on_storage(StorageTask::Unlock).await? {
             return Ok(());
+        }
+        if key == data_dir::MIGRATION_LOCK {
+            fence::lower(&self.files(member)?.data())?;
         }
         let path = self.entry_file(member, key)?;
         files::remove_file(&path)?;
@@ -198,6 +207,7 @@ impl Volumes for AnyMachine {
         meter: &dyn Meter,
         _armed: &Armed,
     ) -> Result<()> {
+        self.check_is_stopped()?;
         self.service(member)?.stop().await?;
         let (node, owner) = (self.files(member)?, self.owner_model(member)?);
         let (data, directory, store) = (node.data(), node.migration(), store.to_owned());
@@ -271,8 +281,8 @@ fn inspect(data: &Path, store: &Path) -> Result<Volume> {
     let existing = data.ancestors().find(|it| it.exists()).unwrap_or(data);
     let space = rustix::fs::statvfs(existing)
         .map_err(|error| file_error("measure the free space of", existing)(error.into()))?;
-    let is_other =
-        |name: &&String| !name.starts_with('_') && !is_foreign(name) && data.join(name).is_file();
+    let is_known = |name: &str| name.starts_with('_') || is_foreign(name) || STORES.contains(&name);
+    let is_other = |name: &&String| !is_known(name) && data.join(name).is_file();
     let other_files = names
         .iter()
         .filter(is_other)
@@ -283,7 +293,7 @@ fn inspect(data: &Path, store: &Path) -> Result<Volume> {
     let aside = names.iter().filter(|name| name.starts_with(ASIDE));
     Ok(Volume {
         exists: data.exists(),
-        file_data: has_entries(data)?,
+        file_data: has_entries(&fence::locate_files(data))?,
         pebbledb_data: self::names(store)?.iter().any(is_of_store),
         raft_files: names.iter().any(|name| RAFT.contains(&name.as_str())),
         raft_aside: aside.cloned().collect(),
@@ -343,8 +353,8 @@ fn return_raft_files(data: &Path, label: &str) -> Result<()> {
 
 /// True for names in a data directory that do not belong to file storage.
 pub(super) fn is_foreign(name: &str) -> bool {
-    let others = ["lost+found", MIGRATION, NODE_ID];
-    RAFT.contains(&name) || others.contains(&name) || name.starts_with(ASIDE)
+    let (others, starts) = (["lost+found", NODE_ID, fence::ASIDE], [ASIDE, ".baoctl"]);
+    RAFT.contains(&name) || others.contains(&name) || starts.iter().any(|it| name.starts_with(it))
 }
 
 /// Returns the sorted names in a directory; none if it does not exist.

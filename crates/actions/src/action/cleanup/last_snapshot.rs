@@ -77,7 +77,7 @@ async fn save_opened(ctx: &Context) -> Result<(SnapshotFile, Keys)> {
 
 /// Returns why no cluster serves from a release on Raft, if none does.
 async fn find_outage(ctx: &Context) -> Result<Option<String>> {
-    if ctx.platform.release().await?.storage != StorageKind::Raft {
+    if ctx.is_offline() || ctx.platform.release().await?.storage != StorageKind::Raft {
         return Ok(None);
     }
     let unsealed = ctx.find_members(|it| !it.sealed).await?;

@@ -9,9 +9,21 @@ const AS_BEFORE: &str = "does not serve the old data, as before the run";
 
 pub(super) struct KeepStopped;
 
+async fn describe_stopped(ctx: &Context) -> Result<Evidence> {
+    let summary = if ctx.is_offline() {
+        "it has, and no server has opened a store there".to_owned()
+    } else {
+        format!("{} {AS_BEFORE}", ctx.first()?)
+    };
+    evidence(ctx, summary).await
+}
+
 #[async_trait]
 impl Action for KeepStopped {
     fn title(&self, ctx: &Context) -> String {
+        if ctx.is_offline() {
+            return "check that the volume has room for the store".to_owned();
+        }
         let first = ctx.first().unwrap_or_default();
         format!("check that {first} still serves no client")
     }
@@ -19,14 +31,19 @@ impl Action for KeepStopped {
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let first = ctx.first()?;
         let mut calls = calls!["{first}: GET sys/seal-status, if it runs"];
-        if ctx.auto_seal().is_none() {
+        if ctx.is_offline() {
+            return Ok(calls![
+                "{first}: check that no server has opened a Raft store"
+            ]);
+        } else if ctx.auto_seal().is_none() {
             calls.extend(calls!["{first}: read mounts, auth methods, policies and audit devices from the data directory"]);
         }
         with_stop(ctx, calls)
     }
 
     async fn read_before(&self, ctx: &Context) -> Result<Evidence> {
-        if ctx.auto_seal().is_some() {
+        // Only the comparison with a server needs it.
+        if ctx.auto_seal().is_some() || ctx.is_offline() {
             return Ok(Evidence::default());
         }
         let (keys, source) = (ctx.find_source_keys().await?, ctx.fact::<Source>()?);
@@ -39,8 +56,7 @@ impl Action for KeepStopped {
         if found != Observation::Pending || ctx.find::<SealedSource>().is_none() {
             return Ok(found);
         }
-        let summary = format!("{} {AS_BEFORE}", ctx.first()?);
-        Ok(Observation::Done(evidence(ctx, summary).await?))
+        Ok(Observation::Done(describe_stopped(ctx).await?))
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
@@ -50,11 +66,11 @@ impl Action for KeepStopped {
             // It may crash and restart all the time, or a script may unseal it.
             ctx.platform.stop_server(&first, &armed).await?;
         }
-        Ok(evidence(ctx, format!("{first} {AS_BEFORE}")).await?.into())
+        Ok(describe_stopped(ctx).await?.into())
     }
 
-    fn describe_undo(&self, _: &Context) -> Result<Vec<String>> {
-        Ok(calls![
+    fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
+        Ok(calls![if !ctx.is_offline() =>
             "each follower: move its Raft files aside, if it has some"
         ])
     }

@@ -65,8 +65,11 @@ async fn find_failure(ctx: &Context, name: &str) -> Option<String> {
     (!text.contains(NO_DATA)).then(|| text.to_owned())
 }
 
-/// Returns the observation of an action that handles unseal shares, if the source has none.
+/// Returns the observation of an action that handles unseal shares, if the source or the run has none.
 pub fn skip_without_shares(ctx: &Context) -> Option<Observation> {
+    if ctx.lacks_keys() {
+        return Some(Observation::NotApplicable("no keys were given".to_owned()));
+    }
     let kind = ctx.auto_seal()?.kind;
     let why = format!("the server unseals itself by its `{kind}` seal");
     Some(Observation::NotApplicable(why))

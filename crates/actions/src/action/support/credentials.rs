@@ -41,7 +41,9 @@ fn count_by_mount<'a>(leases: impl Iterator<Item = &'a StoredLease>) -> Option<S
 ///
 /// A question that flags answer does not show its lines.
 pub async fn warn_of_outage(ctx: &Context, seconds: Option<f64>) -> Option<String> {
-    let count = Box::pin(describe_ending_leases(ctx, seconds?));
+    // The operator decides when an offline server serves again.
+    let seconds = seconds.filter(|_| !ctx.is_offline())?;
+    let count = Box::pin(describe_ending_leases(ctx, seconds));
     // No action runs, whose line could name the wait.
     let what = "counting the leases that end during the outage";
     let line = tell_of_long_wait(|| ctx.note(Level::Info, what), count).await;

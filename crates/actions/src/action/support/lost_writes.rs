@@ -19,6 +19,7 @@ use crate::action::prelude::*;
 use baoctl_core::files::remove_file;
 use baoctl_core::model::ParityCounts;
 use baoctl_platform::PreviousRelease;
+use baoctl_storage::SnapshotReader;
 
 /// Returns the member that leads the new cluster.
 async fn await_new_leader(ctx: &Context) -> Result<String> {
@@ -53,9 +54,9 @@ async fn await_new_leader(ctx: &Context) -> Result<String> {
 
 /// Compares the entries of the new cluster with those of the source.
 ///
-/// `None` if the new cluster is permanent and has none of the source's data.
+/// `None` if the new cluster is permanent and has none of the source's data, or if no server names its mounts.
 pub async fn count_lost_writes(ctx: &Context) -> Result<Option<ParityCounts>> {
-    if ctx.has_stored_keys() {
+    if ctx.has_stored_keys() || ctx.is_offline() {
         return Ok(None);
     }
     if ctx.is_overwrite() {
@@ -110,6 +111,12 @@ pub(super) async fn test_seal_of_source(ctx: &Context, armed: &Armed) -> Result<
 pub async fn export_new_cluster(ctx: &Context, to: &Path) -> Result<u64> {
     if ctx.is_overwrite() {
         return overwritten::save_restored(ctx, to).await;
+    } else if ctx.is_offline() {
+        ctx.save_running_store(&ctx.first()?, to).await?;
+        let (file, meter) = (to.to_owned(), ctx.meter.clone());
+        let verify =
+            move || baoctl_storage::snapshot::verify(SnapshotReader::open(&file)?, &*meter);
+        return Ok(blocking(verify).await?.entries);
     }
     let leader = await_new_leader(ctx).await?;
     let token = current_keys(ctx).await?.token;
@@ -228,7 +235,8 @@ pub async fn check_source_is_intact(ctx: &Context) -> Result<()> {
     }
     ensure_sealed_copy(ctx).await?;
     ensure!(
-        can_old_keys_open(ctx, &ctx.fact::<TrialResult>()?).await? != Some(false),
+        ctx.is_offline()
+            || can_old_keys_open(ctx, &ctx.fact::<TrialResult>()?).await? != Some(false),
         Remedy::OtherKeys,
         "the available keys do not open the source. Give the shares of the old data and a token \
          with --keys-file FILE. If a hook unseals with newer shares, give it the old ones afterwards"

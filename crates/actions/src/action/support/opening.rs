@@ -29,6 +29,10 @@ async fn save_member_as(
     file: &str,
 ) -> Result<SnapshotFile> {
     let (node, path) = (ctx.node(member)?, ctx.file(file));
+    if ctx.is_offline() {
+        ctx.save_running_store(member, &path).await?;
+        return read_file(ctx, path).await;
+    }
     ctx.meter.waiting(&format!("the snapshot of {member}"));
     if let Err(error) = node
         .save_snapshot(&keys.token, &path, ctx.meter.as_ref())

@@ -107,6 +107,9 @@ pub async fn lead_on_store(
         }
         let status = node.seal_status().await?;
         ensure!(status.initialized, "the server finds no data in it");
+        if ctx.lacks_keys() {
+            return Ok(node);
+        }
         unseal_node(ctx, node.as_ref(), &ctx.find_source_keys().await?, armed).await?;
         await_scratch_leader(ctx, node.as_ref()).await?;
         timings.lead = watch.lap();

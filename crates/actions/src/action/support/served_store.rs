@@ -117,7 +117,19 @@ pub async fn find_served_store(ctx: &Context) -> Result<Option<String>> {
     }
 }
 
-/// The same before a rollback moves the stores aside.
+/// True if an offline server was unsealed on a store with the source's data.
+pub async fn has_led_on_store(ctx: &Context) -> Result<bool> {
+    let Some(store) = ctx.read_offline_store().await? else {
+        return Ok(false);
+    };
+    let values = SealedCopyFiles::of(ctx).values;
+    let sealed = blocking(move || DigestList::load(&values)).await;
+    // A cleanup that was interrupted has removed the list, after this same test.
+    let is_same = |entries| CopyContents { entries, index: 0 }.is_of_same_cluster(&store);
+    Ok(store.has_led() && sealed.map_or(ctx.state.is_cleaning_up(), is_same))
+}
+
+/// Returns why a store may have writes of clients, before a rollback moves it aside.
 ///
 /// A store that cannot be read must not keep the source from serving.
 pub async fn find_unrecorded_writes(ctx: &Context) -> Option<String> {

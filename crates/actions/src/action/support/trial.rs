@@ -152,7 +152,7 @@ async fn open_on_scratch_node(
     let mut source: Source = ctx.fact()?;
     let old = ctx.find_source_keys().await?;
     let inert = ctx.file("trial-inert.snap");
-    let has_shares = ctx.auto_seal().is_none();
+    let has_shares = ctx.auto_seal().is_none() && !ctx.lacks_keys();
     // The checks could not open such a snapshot. Its damage must not keep the node from starting.
     let unchecked = ctx.find::<Snapshot>().filter(|_| !has_shares);
     let filter = unchecked
@@ -183,8 +183,12 @@ async fn open_on_scratch_node(
     if source.namespaces > 0 {
         timings.namespaces = 2.0 * (timings.start + timings.reopen);
     }
-    source.cluster_id = check_cluster_id(node, &source).await?;
-    let mut token = if has_shares {
+    if !ctx.lacks_keys() {
+        source.cluster_id = check_cluster_id(node, &source).await?;
+    }
+    let mut token = if ctx.lacks_keys() {
+        None
+    } else if has_shares {
         Some(make_root_token(node, &old, armed).await?)
     } else {
         find_own_root_token(node, &old).await

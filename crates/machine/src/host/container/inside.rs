@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::Container;
+use crate::host::names::WAY_BESIDE_DATA;
 use crate::host::program::output;
 use crate::host::text_files::is_configuration;
 use baoctl_core::model::quote;
@@ -50,7 +51,7 @@ impl Container {
                 "{} is inside the container {name}, where a change is lost with it. Copy it out: \
                  `{}`. Then mount it: with Compose, add {} to the service's `volumes` and remove it \
                  from `configs`; else use `--volume`. Create the container again, for example with \
-                 `docker compose up -d`, unseal it, and repeat this command",
+                 `docker compose up -d`, unseal it, and repeat this command. Or {WAY_BESIDE_DATA}",
                 names.join(", "),
                 copies.join(" && "),
                 volumes.join(" and ")

@@ -24,6 +24,7 @@ pub(in crate::host) fn list_changed_files(installation: &Installation) -> Result
             unit.main
         }
         Runner::Container(container) => container.main(),
+        Runner::Offline(_) => return Ok(Vec::new()),
     };
     let started = RunningServer::find_start(main)
         .ok_or_else(|| refused!("found no process of {}", installation.name))?;

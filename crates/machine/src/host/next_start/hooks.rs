@@ -78,6 +78,7 @@ pub(in crate::host) fn find_hooks(server: &Installation) -> Result<Vec<Hook>> {
             unit.command.join(" ")
         }
         Runner::Container(container) => container.read_start_code(),
+        Runner::Offline(_) => return Ok(Vec::new()),
     };
     let name = format!("the start script of {}", server.name);
     let is_fatal = server.setup.process.is_child;

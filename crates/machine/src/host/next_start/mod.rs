@@ -98,6 +98,7 @@ pub(super) fn run_as_server(
     let (user, group) = server.setup.process.owner.ok_or_else(unseen)?;
     let (program, flags) = match &server.runner {
         _ if files.is_empty() => return Ok(String::new()),
+        Runner::Offline(_) => return Err(unseen()),
         Runner::Container(it) => {
             let user = format!("--user={user}:{group}");
             (it.engine, ["exec".to_owned(), user, server.name.clone()])

@@ -59,10 +59,11 @@ fn check_seal(
         // A run restarts a container, and does not replace it.
         let is_fatal = match &server.runner {
             Runner::Unit(_) => *change != ServerChange::default(),
-            Runner::Container(_) => is_new,
+            Runner::Container(_) | Runner::Offline(_) => is_new,
         };
         let loss = match &server.runner {
             Runner::Unit(unit) => describe_loss(unit, file)?,
+            Runner::Offline(_) => None,
             Runner::Container(it) if it.outlasts(file) => None,
             Runner::Container(_) => Some("is in no volume that outlasts the container"),
         };

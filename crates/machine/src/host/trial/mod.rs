@@ -2,6 +2,7 @@
 
 mod external;
 mod mounts;
+mod process;
 mod unit;
 
 use std::collections::BTreeMap;
@@ -21,7 +22,8 @@ use super::platform::HostPlatform;
 use super::unit::Unit;
 use super::writable::try_replace;
 use crate::local::{
-    Machine, Member, NODE_ID, SCRATCH, Service, discard_own_scratch, start_own_scratch, try_migrate,
+    Machine, Member, NODE_ID, SCRATCH, Service, discard_own_scratch, read_log_tail,
+    start_own_scratch, try_migrate,
 };
 use baoctl_bao::{HttpNode, Transport};
 use baoctl_core::files::{self, file_error};
@@ -32,8 +34,8 @@ use baoctl_platform::config::{change_seals, list_seals};
 use baoctl_platform::scratch::ScratchStore;
 use baoctl_platform::settings::name_of;
 use baoctl_platform::{
-    Error, RaftSwitch, Result, ScratchOptions, ScratchServer, StartedScratch, TriedTarget, Volumes,
-    bail,
+    Error, Platform, RaftSwitch, Result, ScratchOptions, ScratchServer, StartedScratch,
+    TriedTarget, Volumes, bail,
 };
 use baoctl_storage::StoreVoter;
 
@@ -71,6 +73,7 @@ impl ScratchServer for HostPlatform {
         match &self.installation.runner {
             Runner::Unit(_) => Unit::named(&name)?.log_tail(lines).await,
             Runner::Container(real) => real.find_twin(&name)?.log_tail(lines).await,
+            Runner::Offline(_) => read_log_tail(&self.files(SCRATCH)?, lines),
         }
     }
 
@@ -83,7 +86,9 @@ impl ScratchServer for HostPlatform {
         self.version().await?;
         let change = options.change.cloned().unwrap_or_default();
         let image = self.plan_image(&change).await?.map(|it| it.image);
-        if !options.needs_seal && image.is_none() && (options.is_plain || is_plain_trial()) {
+        // An offline run without keys has no other trial of the configuration.
+        let is_plain = options.is_plain && !self.is_offline() || is_plain_trial();
+        if !options.needs_seal && image.is_none() && is_plain {
             let mut started = start_own_scratch(self, options.store, "").await?;
             started.warnings.extend(self.describe_plain_trial());
             return Ok(started);
@@ -92,10 +97,13 @@ impl ScratchServer for HostPlatform {
         // While it exists, `leftovers` names the trial.
         let directory = self.files(SCRATCH)?.directory().to_owned();
         files::create_private_directory(&directory)?;
-        let (process, name) = (&self.installation.setup.process, self.trial_name());
+        let (server, name) = (&self.installation.setup.process, self.trial_name());
         let mut former_image = None;
         let trial = match &self.installation.runner {
-            Runner::Unit(real) => unit::create(real, process, &name, &config, has_network)?,
+            Runner::Unit(real) => unit::create(real, server, &name, &config, has_network)?,
+            Runner::Offline(_) => {
+                process::create(&self.installation, &name, &config, self.files(SCRATCH)?)?
+            }
             Runner::Container(real) => {
                 former_image = Some(real.image().to_owned());
                 self.create_container(real, &config, &directory, has_network, image.as_deref())?
@@ -106,14 +114,16 @@ impl ScratchServer for HostPlatform {
             None => 0.0,
         };
         let link = self.socket_link();
-        symlink(&trial.socket, &link).map_err(file_error("link", &link))?;
+        if link != trial.socket {
+            symlink(&trial.socket, &link).map_err(file_error("link", &link))?;
+        }
         let transport = Transport {
             socket: Some(link),
             ..Transport::default()
         };
         let node = Arc::new(HttpNode::over(SCRATCH, "http://localhost", &transport)?);
         let hint = format!(
-            ". Correct what its log names, then resume. The trial has no network and other ports: if it fails only \
+            ". Correct what its log names, then resume. The trial has other ports, and may have no network: if it fails only \
              for that, resume with {PLAIN_TRIAL}=1 in the environment"
         );
         let hint = if options.needs_seal { "" } else { &hint };
@@ -144,7 +154,7 @@ impl ScratchServer for HostPlatform {
         let what = warning.as_ref().map_or("set-up", |_| "program");
         let mut tried = vec![format!("the {what} of {name} on Raft")];
         let text = config.on_raft(switch, &self.installation)?;
-        if text != config.text {
+        if text != config.text && !self.is_offline() {
             try_replace(&config.file)?;
             tried.push(format!("the write of {}", config.file.display()));
         }
@@ -170,6 +180,9 @@ impl ScratchServer for HostPlatform {
         match &self.installation.runner {
             Runner::Unit(_) => unit::remove(&self.trial_name())?,
             Runner::Container(container) => container.remove_twin(&self.trial_name())?,
+            Runner::Offline(_) => {
+                files::remove_directory(&process::locate_directory(&self.trial_name()))?
+            }
         }
         files::remove_file(&self.socket_link())?;
         files::remove_directory(&self.files(&self.installation.name)?.migration())?;
@@ -179,7 +192,12 @@ impl ScratchServer for HostPlatform {
 
 impl HostPlatform {
     fn trial_name(&self) -> String {
-        format!("{TRIAL_PREFIX}{}", name_of(&self.flag()))
+        let mut of = self.flag();
+        if self.is_offline() {
+            // The same flag names another server in another directory.
+            of = self.directory().display().to_string();
+        }
+        format!("{TRIAL_PREFIX}{}", name_of(&of))
     }
 
     /// Returns a warning if the operator has switched the trial of the set-up off.
@@ -191,6 +209,9 @@ impl HostPlatform {
 
     /// Returns a short path to the trial's socket: the system takes some 100 bytes.
     fn socket_link(&self) -> PathBuf {
+        if self.is_offline() {
+            return process::locate_directory(&self.trial_name()).join(SOCKET);
+        }
         Path::new("/run").join(self.trial_name())
     }
 

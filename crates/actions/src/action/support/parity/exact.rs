@@ -10,7 +10,7 @@ use super::mount_paths;
 use crate::action::prelude::*;
 use crate::action::support::run_files::{SealedCopyFiles, open_run_file};
 use baoctl_core::files::remove_file;
-use baoctl_storage::barrier::offline::EntryEdits;
+use baoctl_storage::barrier::offline::{EntryEdits, is_of_mount_table};
 use baoctl_storage::changes::Changes;
 use baoctl_storage::key::TEMP_SUFFIX;
 use baoctl_storage::raft_store::read_store;
@@ -27,6 +27,21 @@ pub async fn check_migrated_store(ctx: &Context, member: &str) -> Result<ExactCo
     let listed = ctx.platform.list_raft_store(member, &scratch, meter);
     let entries = listed.await?;
     let check = prepare_check(ctx, format!("the new store of {member}"), BTreeSet::new())?;
+    blocking(move || check(&mut entries.digests())).await
+}
+
+/// Refuses the store on an offline server's volume unless it has exactly the source's entries.
+///
+/// Only `write-store` knows the mount tables that it has encrypted again, and has compared those.
+pub async fn check_placed_store(ctx: &Context, entries: DigestList) -> Result<ExactCopy> {
+    let mut edited = BTreeSet::new();
+    if ctx.fact::<Source>()?.namespaces > 0 {
+        let values = SealedCopyFiles::of(ctx).values;
+        let sealed = blocking(move || DigestList::load(&values)).await?;
+        let keys = sealed.keys().chain(entries.keys());
+        edited.extend(keys.filter(|it| is_of_mount_table(it)));
+    }
+    let check = prepare_check(ctx, "the store on the volume".to_owned(), edited)?;
     blocking(move || check(&mut entries.digests())).await
 }
 

@@ -1,0 +1,51 @@
+//! A run beside the data of a server that baoctl neither starts nor sees.
+
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::last_copy::CopyContents;
+use super::{Context, Fact, Result};
+
+/// Marks a run with `--config`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OfflineRun {
+    /// True if the data has unseal shares, and the run started without them.
+    pub lacks_keys: bool,
+}
+
+impl Context {
+    /// True if baoctl knows the server only by its configuration and its data.
+    pub fn is_offline(&self) -> bool {
+        self.platform.is_offline()
+    }
+
+    /// True if the run moves the data without opening it.
+    pub fn lacks_keys(&self) -> bool {
+        self.find::<OfflineRun>().is_some_and(|it| it.lacks_keys)
+    }
+
+    /// Tells all later calls on this context whether an offline run has what opens the data.
+    pub(crate) fn set_offline_run(&self, needs_shares: bool) {
+        let lacks_keys = needs_shares && self.list_given_keys().is_empty();
+        let fact = json!(OfflineRun { lacks_keys });
+        self.add_facts([(OfflineRun::NAME.to_owned(), fact)].into());
+    }
+
+    /// Lists the entries of an offline server's Raft store; `None` if it has none.
+    pub async fn read_offline_store(&self) -> Result<Option<CopyContents>> {
+        let first = self.first()?;
+        let directory = match self.platform.stores() {
+            Some(stores) => stores.locate_storage(&first).await?,
+            None => return Ok(None),
+        };
+        if !directory.join("vault.db").exists() {
+            return Ok(None);
+        }
+        // A store on this machine is read without a copy.
+        let (copy, meter) = (Path::new(""), self.meter.as_ref());
+        let entries = self.platform.list_raft_store(&first, copy, meter).await?;
+        Ok(Some(CopyContents { entries, index: 0 }))
+    }
+}

@@ -1,0 +1,209 @@
+//! Keeps a server that baoctl cannot see from writing to a data directory.
+//!
+//! File storage has no lock, and a server reads the migration lock only at its start. But it opens
+//! each file by its path. So each directory of the data moves aside, and a plain file takes its name:
+//! from then on every read and write fails, also those of root.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write};
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{CWD, RenameFlags, renameat_with};
+use rustix::io::Errno;
+
+use baoctl_core::files::{self, file_error};
+use baoctl_platform::{Result, bail};
+use baoctl_storage::data_dir::STORES;
+
+/// The directory with the data behind the fence.
+pub(super) const ASIDE: &str = "file-aside";
+/// It moves first and returns last: no server starts without it.
+const CORE: &str = "core";
+const NOTE: &str = "baoctl has moved this directory into file-aside, and its data to Raft.\n\
+                    Leave this file here: it keeps a server on file storage from starting.\n";
+
+/// Exchanges two paths at once.
+type Exchange = fn(&Path, &Path) -> rustix::io::Result<()>;
+
+/// Returns the directory with the files of file storage.
+pub(super) fn locate_files(data: &Path) -> PathBuf {
+    if data.join(CORE).is_file() {
+        data.join(ASIDE)
+    } else {
+        data.to_owned()
+    }
+}
+
+/// Moves the data behind the fence, and finishes an interrupted move.
+pub(super) fn raise(data: &Path) -> Result<()> {
+    raise_with(data, exchange)
+}
+
+/// Moves the data back, and finishes an interrupted move. Without a fence it does nothing.
+pub(super) fn lower(data: &Path) -> Result<()> {
+    lower_with(data, exchange)
+}
+
+fn exchange(one: &Path, other: &Path) -> rustix::io::Result<()> {
+    renameat_with(CWD, one, CWD, other, RenameFlags::EXCHANGE)
+}
+
+fn list_names() -> impl DoubleEndedIterator<Item = &'static str> {
+    std::iter::once(CORE).chain(STORES.into_iter().filter(|it| *it != CORE))
+}
+
+fn raise_with(data: &Path, exchange: Exchange) -> Result<()> {
+    let aside = data.join(ASIDE);
+    if !aside.exists() {
+        files::create_private_directory(&aside)?;
+        files::copy_owner(&data.join(CORE), &aside)?;
+    }
+    for name in list_names() {
+        let (top, moved) = (data.join(name), aside.join(name));
+        while !top.is_file() {
+            if top.is_dir() {
+                check_is_only_one(&top, &moved)?;
+                write_note(&moved).map_err(file_error("write", &moved))?;
+                swap(&top, &moved, exchange)?;
+            } else {
+                write_note(&top).map_err(file_error("write", &top))?;
+                // Only a link that leads nowhere is none of the three.
+                fs::metadata(&top).map_err(file_error("examine", &top))?;
+            }
+        }
+    }
+    files::sync_directory(&aside)?;
+    Ok(files::sync_directory(data)?)
+}
+
+fn lower_with(data: &Path, exchange: Exchange) -> Result<()> {
+    let aside = data.join(ASIDE);
+    if !aside.exists() {
+        return Ok(());
+    }
+    for name in list_names().rev() {
+        let (top, moved) = (data.join(name), aside.join(name));
+        if moved.is_dir() {
+            check_is_only_one(&top, &moved)?;
+            write_note(&top).map_err(file_error("write", &top))?;
+            swap(&moved, &top, exchange)?;
+        }
+        for note in [top, moved].iter().filter(|it| it.is_file()) {
+            files::remove_file(note)?;
+        }
+    }
+    // Whatever else lies there stays.
+    let _ = fs::remove_dir(&aside);
+    Ok(files::sync_directory(data)?)
+}
+
+/// Writes the file that stands for a directory, unless something has its name.
+fn write_note(path: &Path) -> io::Result<()> {
+    match File::create_new(path) {
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
+        created => created?.write_all(NOTE.as_bytes()),
+    }
+}
+
+/// Puts a directory in the place of a note. The caller finds the note in its place, or nothing.
+///
+/// NFS and some shared directories of virtual machines cannot exchange two names.
+fn swap(directory: &Path, note: &Path, exchange: Exchange) -> Result<()> {
+    let moved = match exchange(directory, note) {
+        Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP) => {
+            fs::remove_file(note).and_then(|()| fs::rename(directory, note))
+        }
+        exchanged => exchanged.map_err(io::Error::from),
+    };
+    Ok(moved.map_err(file_error("move", directory))?)
+}
+
+/// Refuses a directory that a server has made again, in the moment in which its name was free.
+fn check_is_only_one(top: &Path, moved: &Path) -> Result<()> {
+    if top.is_dir() && moved.is_dir() {
+        let [top, moved] = [top, moved].map(Path::display);
+        bail!(
+            "a server has written to {top} after baoctl moved that directory to {moved}. Stop the server, copy the files \
+             of the first directory over those of the second, remove the first, and repeat the command"
+        );
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::local::volume::names;
+
+    const WAYS: [Exchange; 2] = [exchange, |_, _| Err(Errno::INVAL)];
+
+    /// Writes as a server does.
+    fn put(data: &Path, directory: &str) -> io::Result<()> {
+        fs::create_dir_all(data.join(directory))?;
+        fs::write(data.join(directory).join("_entry"), directory)
+    }
+
+    fn create_data() -> tempfile::TempDir {
+        let data = tempfile::tempdir().unwrap();
+        for directory in ["core", "logical/a", "sys/token"] {
+            put(data.path(), directory).unwrap();
+        }
+        data
+    }
+
+    #[test]
+    fn no_write_passes_the_fence_and_each_passes_once_it_is_lowered() {
+        for exchange in WAYS {
+            let data = create_data();
+            let data = data.path();
+            for _ in 0..2 {
+                raise_with(data, exchange).unwrap();
+            }
+            for name in STORES {
+                assert!(put(data, &format!("{name}/new")).is_err(), "{name}");
+            }
+            assert!(locate_files(data).join("logical/a/_entry").is_file());
+            for _ in 0..2 {
+                lower_with(data, exchange).unwrap();
+            }
+            assert_eq!(names(data).unwrap(), ["core", "logical", "sys"]);
+            assert!(locate_files(data).join("logical/a/_entry").is_file());
+            put(data, "auth/new").unwrap();
+        }
+    }
+
+    #[test]
+    fn interrupted_fence_is_finished_or_lowered() {
+        for is_finished in [true, false] {
+            let data = create_data();
+            let data = data.path();
+            let stop_at_sys: Exchange = |one, other| match one.ends_with("sys") {
+                true => Err(Errno::IO),
+                false => exchange(one, other),
+            };
+            raise_with(data, stop_at_sys).unwrap_err();
+            if is_finished {
+                raise(data).unwrap();
+                assert!(put(data, "sys/token").is_err());
+            }
+            lower(data).unwrap();
+            assert_eq!(names(data).unwrap(), ["core", "logical", "sys"]);
+            assert!(data.join("sys/token/_entry").is_file());
+        }
+    }
+
+    #[test]
+    fn write_between_the_two_steps_of_a_move_is_kept_and_named() {
+        let data = create_data();
+        let data = data.path();
+        fs::create_dir(data.join(ASIDE)).unwrap();
+        fs::rename(data.join("logical"), data.join(ASIDE).join("logical")).unwrap();
+        put(data, "logical/b").unwrap();
+        for attempt in [raise(data), lower(data)] {
+            let error = attempt.unwrap_err().to_string();
+            assert!(error.contains("a server has written to"), "{error}");
+        }
+        assert!(data.join("logical/b/_entry").is_file());
+        assert!(data.join("file-aside/logical/a/_entry").is_file());
+    }
+}
