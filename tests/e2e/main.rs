@@ -25,6 +25,7 @@ mod guard;
 mod helm;
 mod helmfile;
 mod hindered;
+mod init_container;
 mod keep_writes;
 mod max_outage;
 mod migration;

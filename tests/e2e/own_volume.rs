@@ -7,7 +7,7 @@ use crate::figures::Figures;
 use crate::operator::in_action;
 use crate::release::{Kind, PLAIN, Release};
 
-const PVC: &str = "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: store}\n\
+pub const PVC: &str = "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {name: store}\n\
                    spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}\n";
 
 /// Returns the storage of a server that has the data.

@@ -223,27 +223,32 @@ impl Release {
         std::fs::write(self.kubeconfig(), own.to_string()).unwrap();
     }
 
+    /// Expects that a server is unsealed on Raft, with the source's data and identity.
+    pub fn verify_member(&self, member: &str) {
+        let mut api = self.api(member);
+        let status = api.seal_status();
+        assert_eq!(status["storage_type"], "raft", "{member}");
+        assert_eq!(status["sealed"], false, "{member}");
+        assert_eq!(status["cluster_id"], self.cluster_id.as_str(), "{member}");
+        for entry in [0, self.kind.entries / 2, self.kind.entries - 1] {
+            let (code, answer) = api.get(&format!("secret/app/{entry}"));
+            assert_eq!((code, &answer["data"]), (200, &value(entry)), "{member}");
+        }
+        let plain = api.put(
+            "transit/decrypt/key",
+            &json!({"ciphertext": self.ciphertext}),
+        );
+        assert_eq!(plain["data"]["plaintext"], "aGVsbG8=", "{member}");
+        api.set_token(&self.app_token);
+        assert_eq!(api.get("secret/app/1").0, 200, "{member}");
+    }
+
     /// Expects all data on each of three voters, in the same cluster.
     pub fn verify(&self) {
         let mut leaders = 0;
         for member in self.members() {
-            let mut api = self.api(&member);
-            let status = api.seal_status();
-            assert_eq!(status["storage_type"], "raft", "{member}");
-            assert_eq!(status["sealed"], false, "{member}");
-            assert_eq!(status["cluster_id"], self.cluster_id.as_str(), "{member}");
-            leaders += u32::from(api.get("sys/health").0 == 200);
-            for entry in [0, self.kind.entries / 2, self.kind.entries - 1] {
-                let (code, answer) = api.get(&format!("secret/app/{entry}"));
-                assert_eq!((code, &answer["data"]), (200, &value(entry)), "{member}");
-            }
-            let plain = api.put(
-                "transit/decrypt/key",
-                &json!({"ciphertext": self.ciphertext}),
-            );
-            assert_eq!(plain["data"]["plaintext"], "aGVsbG8=", "{member}");
-            api.set_token(&self.app_token);
-            assert_eq!(api.get("secret/app/1").0, 200, "{member}");
+            self.verify_member(&member);
+            leaders += u32::from(self.api(&member).get("sys/health").0 == 200);
         }
         assert_eq!(leaders, 1);
         let peers = self

@@ -1,5 +1,6 @@
 //! Servers on a real Docker engine, alone and in Compose projects. Each test has its own engine.
 
+mod offline;
 mod restore;
 mod upgrade;
 

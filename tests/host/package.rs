@@ -1,39 +1,10 @@
 //! The static program of the packages, where `nsswitch.conf` lists a module of systemd.
 
-use std::fs;
-use std::path::{Path, PathBuf};
+use baoctl_testkit::package::Packages;
 
 use crate::machine::{BAOCTL, Container, assert_ends, run};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
-
-/// Links the program as `make dist` does, but from the library of the tests: that takes seconds.
-fn link_statically(program: &str) {
-    let list = |it: PathBuf| fs::read_dir(it).unwrap().map(|it| it.unwrap().path());
-    // Cargo keeps each build of a package in `build/PACKAGE/HASH/out`.
-    let builds = list(Path::new(BAOCTL).with_file_name("build")).flat_map(list);
-    let outputs = Vec::from_iter(builds.map(|it| it.join("out")).filter(|it| it.is_dir()));
-    let library = (outputs.iter().cloned().flat_map(list))
-        .filter(|it| it.extension().is_some_and(|it| it == "rlib"))
-        .filter(|it| it.to_str().unwrap().contains("/out/libbaoctl-"))
-        .max_by_key(|it| it.metadata().unwrap().modified().unwrap());
-    let mut words = vec![
-        format!("--extern=baoctl={}", library.unwrap().display()),
-        format!("{ROOT}/src/main.rs"),
-        format!("-o{program}"),
-    ];
-    let search = |it: &PathBuf| format!("-Ldependency={}", it.display());
-    words.extend(outputs.iter().map(search));
-    let rustc = [
-        "rustc",
-        "--edition=2024",
-        "-Ctarget-feature=+crt-static",
-        "-Cstrip=symbols",
-    ];
-    run(&Vec::from_iter(
-        rustc.into_iter().chain(words.iter().map(String::as_str)),
-    ));
-}
 
 /// Installs the package and the module. Only that module knows names below `localhost`.
 const INSTALL: &str = r#"set -e
@@ -57,11 +28,8 @@ END"#;
 
 #[test]
 fn packaged_program_looks_up_names_where_nsswitch_lists_myhostname() {
-    let (built, dist) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let program = built.path().join("baoctl");
-    let (program, dist) = (program.to_str().unwrap(), dist.path().to_str().unwrap());
-    link_statically(program);
-    run(&[&format!("{ROOT}/packaging/package"), program, dist]);
+    let packages = Packages::build(BAOCTL);
+    let dist = packages.directory().display();
     run(&["make", "-C", ROOT, "myhostname"]);
     let host = Container::host("names");
     for from in [

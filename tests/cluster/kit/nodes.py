@@ -8,7 +8,7 @@ from pathlib import Path
 
 from . import images, pki, processes, settings
 from .settings import KUBERNETES_TOOLS, NODES, Node
-from .shell import wait, write
+from .shell import run, wait, write
 
 CGROUPS = Path("/sys/fs/cgroup")
 # Each kubelet replaces it, and ends if another one does so at the same moment. The path is fixed.
@@ -37,6 +37,11 @@ def start_containerd(node: Node, store: Path):
     write(node.directory / "cni" / "10-pods.conflist", json.dumps(cni(node)))
     write(node.directory / "containerd.toml", containerd(node))
     processes.start(f"{node.name}-containerd", *node.inside("containerd", "--config", node.directory / "containerd.toml"))
+
+
+def load_images(archive: Path) -> None:
+    for node in settings.NODES:
+        run("ctr", "--address", node.containerd, "--namespace", "k8s.io", "images", "import", archive)
 
 
 def start_kubelet(node: Node):
