@@ -8,16 +8,16 @@ mod common;
 
 use std::fs::{self, File};
 use std::path::Path;
-use std::thread::{scope, sleep};
+use std::thread::sleep;
 use std::time::Duration;
 
 use common::by_hand::ByHand;
-use common::source::{CONSENT, Source, send};
+use common::source::{CONSENT, Source, start_source};
 use common::usage::read_peak;
 use common::{NEWER_BAO, Table, Target, install};
 use itertools::Itertools;
 use jiff::Timestamp;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 const DIRECT: [&str; 2] = ["migrate-raft", "--runbook=migrate-raft-direct"];
 const LOSE_WRITES: [&str; 2] = ["rollback", "--lose-writes"];
@@ -27,7 +27,6 @@ const INTERVAL: &str = "autopilot_reconcile_interval = \"3s\"";
 /// The least size for which a command is to take half the time of the script.
 const LARGE: usize = 5000;
 const PEAK_MIB: f64 = 100.0;
-const WRITERS: usize = 8;
 
 fn main() {
     let sizes = std::env::var("ENTRIES").unwrap_or("500,5000,100000".to_owned());
@@ -44,32 +43,6 @@ fn main() {
         );
         figures.print();
     }
-}
-
-/// Starts a source with about this many entries.
-fn start_source(bao: &Path, entries: usize, flags: &[&str]) -> Source {
-    let samples = format!("--entries={}", entries / 2);
-    let shape = [samples.as_str(), "--shares=5", "--threshold=3"];
-    let source = Source::start(bao, &[&shape, flags].concat());
-    let (address, token) = (source.address(0), source.token());
-    // A token with its lease has four entries, so each kind makes up a quarter.
-    let request = |number: usize| match number {
-        _ if number.is_multiple_of(5) => ("auth/token/create".to_owned(), json!({"ttl": "500h"})),
-        _ => {
-            let path = (0..2 + number % 11).map(|it| format!("level-{}", (number >> it) % 3));
-            let bytes = if number % 499 == 1 { 300_000 } else { 100 };
-            let path = format!("legacy/{}/{number}", path.format("/"));
-            (path, json!({"value": "x".repeat(bytes)}))
-        }
-    };
-    let write = |first: usize| {
-        for (path, body) in (first..entries * 5 / 16).step_by(WRITERS).map(request) {
-            let answer = send(&address, &token, &path, &body.to_string());
-            assert!(answer.starts_with("HTTP/1.0 20"), "{path}: {answer}");
-        }
-    };
-    scope(|threads| (0..WRITERS).for_each(|first| drop(threads.spawn(move || write(first)))));
-    source
 }
 
 /// Adds a row for each command, and returns the seconds of the script's migration.

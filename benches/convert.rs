@@ -21,7 +21,7 @@ use baoctl_storage::changes::{Changes, MountPaths};
 use baoctl_storage::data_dir::{self, encode};
 use baoctl_storage::raft_store::list_store;
 use baoctl_storage::{DataSource, DigestReader, ReadOptions, SourceState, diff_entries};
-use common::usage::{Used, best, measure_if_asked, run};
+use common::usage::{Used, best, measure_if_asked, run, run_migrate};
 use common::{Table, Target, grouped};
 
 const VALUE_BYTES: usize = 600;
@@ -48,7 +48,7 @@ fn compare(bao: &Path, directory: &Path, entries: usize, runs: usize) {
     write_data(&data, entries);
     ours(&data, directory);
     let own = best((0..runs).map(|_| ours(&data, directory)));
-    let theirs = best((0..runs).map(|_| theirs(bao, &data, directory)));
+    let theirs = best((0..runs).map(|_| run_migrate(bao, &data, directory)));
     fs::remove_dir_all(&data).expect("the data directory is removed");
 
     let (speed, their_speed) = (
@@ -88,7 +88,7 @@ fn measure_comparison(bao: &Path, directory: &Path) {
         .and_then(|(list, _)| list.save(&values))
         .expect("the digests of the source");
     let open = || DigestReader::new(BufReader::new(File::open(&values).expect("the digests")));
-    let migration = theirs(bao, &data, directory);
+    let migration = run_migrate(bao, &data, directory);
     let seconds = common::median((0..5).map(|_| {
         let begin = Instant::now();
         // The manifest is a list of the same size.
@@ -160,24 +160,4 @@ fn ours(data: &Path, directory: &Path) -> Used {
         out.as_os_str(),
     ];
     run(common::baoctl().as_os_str(), &arguments, directory)
-}
-
-fn theirs(bao: &Path, data: &Path, directory: &Path) -> Used {
-    let destination = directory.join("raft");
-    let _ = fs::remove_dir_all(&destination);
-    fs::create_dir(&destination).expect("a directory for raft");
-    let config = directory.join("migrate.hcl");
-    let text = format!(
-        "storage_source \"file\" {{\n  path = \"{}\"\n}}\nstorage_destination \"raft\" {{\n  path = \"{}\"\n  node_id = \"bench\"\n}}\ncluster_addr = \"http://127.0.0.1:42901\"\n",
-        data.display(),
-        destination.display()
-    );
-    fs::write(&config, text).expect("the configuration is written");
-    let arguments = [
-        "operator".as_ref(),
-        "migrate".as_ref(),
-        "-config".as_ref(),
-        config.as_os_str(),
-    ];
-    run(bao.as_os_str(), &arguments, directory)
 }

@@ -4,11 +4,15 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::thread::scope;
 
-use serde_json::Value;
+use itertools::Itertools;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 pub const CONSENT: [&str; 3] = ["--json", "--yes", "--confirm-outage=local"];
+
+const WRITERS: usize = 8;
 
 /// A server on file storage, and the members that a run makes of it.
 pub struct Source {
@@ -73,7 +77,7 @@ impl Source {
         }
     }
 
-    fn signal_members(&self, signal: &str) {
+    pub fn signal_members(&self, signal: &str) {
         for member in 0..3 {
             let process = self.read(&format!("nodes/openbao-{member}/process.json"));
             if let Some(id) = process.and_then(|it| it["pid"].as_u64()) {
@@ -89,6 +93,32 @@ impl Drop for Source {
     fn drop(&mut self) {
         self.signal_members("-TERM");
     }
+}
+
+/// Starts a source with about this many entries. Half of them are leases, deep paths and large values.
+pub fn start_source(bao: &Path, entries: usize, flags: &[&str]) -> Source {
+    let samples = format!("--entries={}", entries / 2);
+    let shape = [samples.as_str(), "--shares=5", "--threshold=3"];
+    let source = Source::start(bao, &[&shape, flags].concat());
+    let (address, token) = (source.address(0), source.token());
+    // A token with its lease has four entries, so each kind makes up a quarter.
+    let request = |number: usize| match number {
+        _ if number.is_multiple_of(5) => ("auth/token/create".to_owned(), json!({"ttl": "500h"})),
+        _ => {
+            let path = (0..2 + number % 11).map(|it| format!("level-{}", (number >> it) % 3));
+            let bytes = if number % 499 == 1 { 300_000 } else { 100 };
+            let path = format!("legacy/{}/{number}", path.format("/"));
+            (path, json!({"value": "x".repeat(bytes)}))
+        }
+    };
+    let write = |first: usize| {
+        for (path, body) in (first..entries * 5 / 16).step_by(WRITERS).map(request) {
+            let answer = send(&address, &token, &path, &body.to_string());
+            assert!(answer.starts_with("HTTP/1.0 20"), "{path}: {answer}");
+        }
+    };
+    scope(|threads| (0..WRITERS).for_each(|first| drop(threads.spawn(move || write(first)))));
+    source
 }
 
 /// Returns the answer to a PUT with its head; empty if there is none.

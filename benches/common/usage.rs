@@ -61,6 +61,27 @@ pub fn run(program: &OsStr, arguments: &[&OsStr], directory: &Path) -> Used {
     }
 }
 
+/// Measures `bao operator migrate` of a data directory, into `raft` in `directory`.
+pub fn run_migrate(bao: &Path, data: &Path, directory: &Path) -> Used {
+    let destination = directory.join("raft");
+    let _ = fs::remove_dir_all(&destination);
+    fs::create_dir(&destination).expect("a directory for raft");
+    let config = directory.join("migrate.hcl");
+    let text = format!(
+        "storage_source \"file\" {{\n  path = \"{}\"\n}}\nstorage_destination \"raft\" {{\n  path = \"{}\"\n  node_id = \"bench\"\n}}\ncluster_addr = \"http://127.0.0.1:42901\"\n",
+        data.display(),
+        destination.display()
+    );
+    fs::write(&config, text).expect("the configuration is written");
+    let arguments = [
+        "operator".as_ref(),
+        "migrate".as_ref(),
+        "-config".as_ref(),
+        config.as_os_str(),
+    ];
+    run(bao.as_os_str(), &arguments, directory)
+}
+
 /// Runs a program, and prints seconds and MiB.
 fn measure(log: &OsStr, program: &OsStr, arguments: &[std::ffi::OsString]) {
     let log = File::create(log).expect("a log");
