@@ -4,11 +4,11 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use regex::{Captures, Regex};
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use baoctl_platform::chart::member::named_host;
-use baoctl_platform::config::hcl::{Object, is_json};
-use baoctl_platform::{Error, Result, refused};
+use baoctl_platform::config::hcl::{Object, is_json, parse_json};
+use baoctl_platform::{Error, Result};
 
 /// An option that says where a leader is, in HCL or JSON.
 const LEADER: &str = r#"\b(leader_api_addr|auto_join)("?\s*[=:]\s*)"((?:[^"\\]|\\.)*)""#;
@@ -57,8 +57,7 @@ fn without_remote_audit(text: &str) -> Result<String> {
     let remote = body.blocks(&["audit"]).filter(|it| it.kind() != "file");
     let mut spans: Vec<_> = remote.map(|it| it.span.clone()).collect();
     if is_json(text) && !spans.is_empty() {
-        let mut config: Map<String, Value> = serde_json::from_str(text)
-            .map_err(|_| refused!("cannot parse the server's configuration"))?;
+        let mut config = parse_json(text)?;
         config.retain(|name, _| !name.eq_ignore_ascii_case("audit"));
         return Ok(Value::Object(config).to_string());
     }

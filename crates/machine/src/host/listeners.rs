@@ -8,7 +8,7 @@ use super::HostPlatform;
 use super::configuration::Configuration;
 use super::installation::Runner;
 use baoctl_bao::{CLIENT_CERTIFICATE_HINT, HttpNode, Node, Transport, has_client_certificate};
-use baoctl_platform::config::ServerConfig;
+use baoctl_platform::config::{ServerConfig, is_metrics_only};
 use baoctl_platform::{AddressRole, ClientAddress, Endpoint, Network, Result, bail, refused};
 
 impl HostPlatform {
@@ -54,7 +54,8 @@ impl Network for HostPlatform {
         }
         let (mut config, member) = (self.configuration()?, &self.installation.name);
         let (body, mut addresses) = (config.merge_all()?, Vec::new());
-        for listener in body.blocks(&["listener"]) {
+        let listeners = body.blocks(&["listener"]);
+        for listener in listeners.filter(|it| !is_metrics_only(it.object)) {
             let address = listener.object.text("address").unwrap_or("127.0.0.1:8200");
             let node = if listener.kind() != "tcp" || address.contains("{{") {
                 Err(refused!(

@@ -35,7 +35,10 @@ pub(crate) fn isolate(text: &str) -> Result<String> {
         let was = &text[value.span.clone()];
         changes.push((value.span.clone(), format!("{to}{INSTEAD}{was}{END}")));
     };
-    for listener in body.blocks(&["listener"]).filter(|it| it.kind() == "tcp") {
+    for listener in body
+        .blocks(&["listener"])
+        .filter(|it| it.kind().eq_ignore_ascii_case("tcp"))
+    {
         // Without an address it listens on the loopback already.
         if let (Some(value), Some(address)) = (
             listener.object.attribute("address"),

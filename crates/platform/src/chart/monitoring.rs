@@ -61,6 +61,10 @@ impl MonitoringEdit {
         let has_rules = is_filled(&rules["rules"]);
         if access == MetricsAccess::Off {
             edit.omit_alerts("the server gives Prometheus no metrics without a `telemetry` stanza that retains them");
+        } else if access == MetricsAccess::Disallowed {
+            edit.omit_alerts(
+                "the ServiceMonitor asks the listener of the API, which has `disallow_metrics`",
+            );
         } else if access == MetricsAccess::Token && !logins.iter().any(|it| is_filled(&monitor[it]))
         {
             edit.omit_alerts("the server's metrics need a token, and the ServiceMonitor has none");

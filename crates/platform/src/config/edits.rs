@@ -4,14 +4,13 @@ use std::ops::Range;
 
 use serde_json::{Map, Value};
 
-use super::hcl::{Block, Object, is_json};
+use super::hcl::{Block, Object, is_json, parse_json};
 use super::quote;
-use crate::{Result, refused};
+use crate::Result;
 
 /// Changes a configuration in JSON, and formats all of it again.
 pub(super) fn edit_json(text: &str, edit: impl FnOnce(&mut Map<String, Value>)) -> Result<String> {
-    let mut config: Map<String, Value> = serde_json::from_str(text)
-        .map_err(|_| refused!("cannot parse the server's configuration"))?;
+    let mut config = parse_json(text)?;
     edit(&mut config);
     Ok(format!("{:#}\n", Value::Object(config)))
 }

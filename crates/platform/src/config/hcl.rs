@@ -3,8 +3,11 @@
 //! Source: the grammar of `github.com/hashicorp/hcl` v1. HCL 2 is another language: it needs a line
 //! per attribute, and has expressions.
 
+mod json;
+
 use std::ops::Range;
 
+pub use self::json::parse_json;
 use crate::{Result, refused};
 
 /// Levels of blocks and lists within each other.
@@ -41,6 +44,15 @@ enum Kind {
 impl Object {
     /// Parses a text. An error names line and column, never the text itself.
     pub fn parse(text: &str) -> Result<Self> {
+        let Self(items) = Self::parse_as_written(text)?;
+        if is_json(text) {
+            return Ok(Self(items.into_iter().flat_map(flatten).collect()));
+        }
+        Ok(Self(items))
+    }
+
+    /// Parses a text, and leaves the objects of JSON nested.
+    fn parse_as_written(text: &str) -> Result<Self> {
         let mut parser = Parser {
             text,
             at: 0,
@@ -206,9 +218,13 @@ pub fn is_json(text: &str) -> bool {
     text.trim_start().starts_with('{')
 }
 
-/// True for a text that the server reads as true, as Go's `strconv.ParseBool` does.
+/// True for a value that the server reads as true: a word of Go's `strconv.ParseBool`, or a number but 0.
 pub fn is_true(text: &str) -> bool {
-    matches!(text, "1" | "t" | "T" | "true" | "TRUE" | "True")
+    let is_number = match text.strip_prefix("0x") {
+        Some(digits) => u64::from_str_radix(digits, 16).is_ok_and(|it| it != 0),
+        None => text.parse().is_ok_and(f64::is_normal),
+    };
+    is_number || matches!(text, "t" | "T" | "true" | "TRUE" | "True")
 }
 
 struct Parser<'a> {
@@ -253,11 +269,9 @@ impl Parser<'_> {
 
     fn json(&mut self) -> Option<Object> {
         self.accept('{')?;
-        let Object(items) = self.items(Some('}'))?;
+        let object = self.items(Some('}'))?;
         self.skip()?;
-        self.rest()
-            .is_empty()
-            .then(|| Object(items.into_iter().flat_map(flatten).collect()))
+        self.rest().is_empty().then_some(object)
     }
 
     /// Parses items up to this character, or up to the end of the text.
@@ -428,6 +442,21 @@ mod tests {
             let error = Object::parse(&text).unwrap_err().to_string();
             assert!(error.contains("the limit of 64 levels"), "{error}");
         }
+    }
+
+    /// As OpenBao 2.6.2 reads `tls_disable`.
+    #[test]
+    fn each_number_but_zero_is_true() {
+        assert!(
+            ["1", "1.0", "2", "-1", "0.5", "1e0", "0x1", "T"]
+                .into_iter()
+                .all(is_true)
+        );
+        assert!(
+            !["0", "0.0", "0x0", "", "null", "false", "inf"]
+                .into_iter()
+                .any(is_true)
+        );
     }
 
     proptest! {

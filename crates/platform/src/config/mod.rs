@@ -3,6 +3,7 @@
 mod differences;
 pub mod edits;
 pub mod hcl;
+mod listener;
 mod metrics;
 mod new_seal;
 mod reads;
@@ -16,14 +17,17 @@ use std::fmt::Write;
 use serde_json::{Value, json};
 
 pub use self::differences::list_differences;
+use self::edits::edit_json;
 use self::hcl::{Block, Object};
 pub use self::hcl::{is_json, is_true};
+pub use self::listener::is_metrics_only;
 pub(crate) use self::metrics::MetricsAccess;
 pub use self::new_seal::{SHAMIR, change_seals, has_raw_endpoint, list_seals};
 pub use self::reads::{DISABLE_STANDBY_READS, disable_standby_reads};
 pub use self::seal::{have_same_seals, hide_credentials, is_reference, remove_initialize};
 pub use self::undo::restore_storage;
-use crate::{AUTOPILOT_INTERVAL, Error, RaftSwitch, Result, refused};
+use crate::chart::isolation::end_isolation;
+use crate::{AUTOPILOT_INTERVAL, RaftSwitch, Result, refused};
 use baoctl_bao::AuditDevice;
 use baoctl_core::model::StorageKind;
 
@@ -51,10 +55,12 @@ pub struct ServerConfig {
     pub audit: BTreeMap<String, AuditDevice>,
     /// See [`crate::Release::foreign_stanzas`].
     pub foreign: Vec<String>,
-    /// The host at which programs on the same machine reach the first TCP listener.
+    /// The host at which programs on the same machine reach the listener of the API.
     pub host: String,
     /// The port of that listener.
     pub port: u16,
+    /// True if there is such a listener, and other machines reach it.
+    pub is_reachable: bool,
     /// True if that listener uses TLS.
     pub tls: bool,
     /// The file with that listener's certificate.
@@ -82,23 +88,20 @@ pub struct ServerConfig {
 impl ServerConfig {
     /// Parses the text. An error names line and column, never the text itself.
     pub fn parse(text: &str) -> Result<Self> {
-        Self::of(&Object::parse(text)?)
+        // An isolated server has each listener on the loopback, and keeps that of its API.
+        Self::of(&Object::parse(&end_isolation(text))?)
     }
 
     /// Reads a parsed configuration.
     pub fn of(body: &Object) -> Result<Self> {
-        let listener = body
-            .blocks(&["listener"])
-            .find(|block| block.kind() == "tcp");
-        Self::with_listener(body, listener.map(|it| it.object))
+        Self::with_listener(body, listener::choose(body))
     }
 
-    /// Reads a parsed configuration as if this were its first listener.
+    /// Reads a parsed configuration as if this were its only listener.
     pub fn with_listener(body: &Object, listener: Option<&Object>) -> Result<Self> {
         let storage = find_storage(body)?;
         let of = |object: &Object, name: &str| object.text(name).map(str::to_owned);
         let of_listener = |name: &str| listener.and_then(|it| of(it, name));
-        let is_set = |name: &str| of_listener(name).is_some_and(|value| is_true(&value));
         let address = of_listener("address");
         let address = address.as_deref().and_then(|it| it.rsplit_once(':'));
         let host = address.map_or("", |(host, _)| host);
@@ -117,14 +120,14 @@ impl ServerConfig {
             port: address
                 .and_then(|(_, port)| port.parse().ok())
                 .unwrap_or(API_PORT),
-            tls: !is_set("tls_disable"),
+            is_reachable: listener.is_some_and(|it| !listener::is_on_loopback(it)),
+            tls: !of_listener("tls_disable").is_some_and(|it| is_true(&it)),
             certificate: of_listener("tls_cert_file"),
             client_ca: of_listener("tls_client_ca_file"),
-            needs_client_certificate: !is_set("tls_disable")
-                && is_set("tls_require_and_verify_client_cert"),
+            needs_client_certificate: listener.is_some_and(listener::needs_client_certificate),
             cluster_addr: of(body, "cluster_addr").or_else(|| of(storage.object, "cluster_addr")),
             api_addr: of(body, "api_addr").or_else(|| of(storage.object, "redirect_addr")),
-            metrics: MetricsAccess::of(body),
+            metrics: MetricsAccess::of(body, listener),
             forwards_reads: reads::is_set(body),
             node_id: of(storage.object, "node_id"),
             has_retry_join: storage.object.attribute("retry_join").is_some(),
@@ -277,21 +280,16 @@ pub fn switch_to_raft(text: &str, switch: &RaftSwitch, peers: &RaftPeers) -> Res
 
 /// Switches a configuration in JSON.
 fn switch_json(text: &str, options: &Value, peers: &RaftPeers, registers: bool) -> Result<String> {
-    let parsed: serde_json::Result<serde_json::Map<String, Value>> = serde_json::from_str(text);
-    let mut config = parsed.map_err(|error| {
-        let (line, column) = (error.line(), error.column());
-        let why = format!("cannot parse the server's configuration at line {line} column {column}");
-        Error::Refused(why)
-    })?;
-    config.retain(|name, _| !STORAGE.iter().any(|it| it.eq_ignore_ascii_case(name)));
-    config.insert(STORAGE[0].to_owned(), json!({"raft": options}));
-    for (name, value) in &peers.attributes {
-        config.insert((*name).to_owned(), json!(value));
-    }
-    if registers {
-        config.insert("service_registration".to_owned(), json!({"kubernetes": {}}));
-    }
-    Ok(format!("{:#}\n", Value::Object(config)))
+    edit_json(text, |config| {
+        config.retain(|name, _| !STORAGE.iter().any(|it| it.eq_ignore_ascii_case(name)));
+        config.insert(STORAGE[0].to_owned(), json!({"raft": options}));
+        for (name, value) in &peers.attributes {
+            config.insert((*name).to_owned(), json!(value));
+        }
+        if registers {
+            config.insert("service_registration".to_owned(), json!({"kubernetes": {}}));
+        }
+    })
 }
 
 /// Returns the options of a Raft stanza.
@@ -567,6 +565,30 @@ service_registration "kubernetes" {}
             assert_eq!(on_raft.storage, "raft");
             assert!(on_raft.has_retry_join && on_raft.max_entry_size == Some(2_000_000));
             assert!(new.contains("service_registration"), "{new}");
+        }
+    }
+
+    #[test]
+    fn json_that_only_the_server_takes_is_switched_with_all_its_listeners() {
+        let api = r#""tcp": {"address": "[::]:8300", "tls_disable": 1.0,}"#;
+        let own = r#""tcp": {"address": "127.0.0.1:8100"}"#;
+        for listeners in [
+            format!(r#""listener": [{{{api}}}, {{{own}}},]"#),
+            format!(r#""listener": {{{api}}}, "listener": {{{own}}}"#),
+            format!(r#""listener": {{{api}, {own}}}"#),
+        ] {
+            let text = format!(r#"{{"storage": {{"file": {{"path": "/d",}},}}, {listeners},}}"#);
+            let new = switch_to_raft(&text, &switch(), &peers(false)).unwrap();
+            let (body, config) = (
+                Object::parse(&new).unwrap(),
+                ServerConfig::parse(&new).unwrap(),
+            );
+            assert_eq!(
+                (&*config.storage, config.port, config.tls),
+                ("raft", 8300, false)
+            );
+            assert_eq!(body.blocks(&["listener"]).count(), 2, "{new}");
+            assert!(restore_storage(&text, &new).unwrap().contains("\"file\""));
         }
     }
 

@@ -143,7 +143,7 @@ fn close_raw(now: &str, before: &str) -> Result<String> {
     if !has_raw_endpoint(now)? || has_raw_endpoint(before)? {
         return Ok(now.to_owned());
     }
-    let former = serde_json::from_str::<Value>(before).unwrap_or_default();
+    let former = super::hcl::parse_json(before).unwrap_or_default();
     edit_json(now, |config| match former.get(RAW) {
         Some(value) => drop(config.insert(RAW.into(), value.clone())),
         None => drop(config.remove(RAW)),
