@@ -53,6 +53,89 @@ fn each_form_gives_the_same_shares_and_token() {
     }
 }
 
+fn encode(form: &str) -> String {
+    base64_simd::STANDARD.encode_to_string(fill(form))
+}
+
+#[test]
+fn secret_as_kubectl_prints_it_is_read_whatever_its_fields_are_called() {
+    let init = r#"{"unseal_keys_b64": ["@A", "@B"], "root_token": "@T"}"#;
+    let pem = format!("-----BEGIN CERTIFICATE-----\n{}\n", B.to_uppercase());
+    for fields in [
+        &[("root-token", "@T"), ("unseal-key", "@A\n@B\n")][..],
+        &[("key1", "@A"), ("key2", "@B"), ("token", "@T\n")],
+        &[
+            ("vault-root", "@T"),
+            ("vault-test", "vault-test"),
+            ("vault-unseal-0", "@A"),
+            ("vault-unseal-1", "@B"),
+        ],
+        &[
+            ("a", "@A,@B"),
+            ("b", "@T"),
+            ("ca.crt", &pem),
+            ("database", "@O"),
+        ],
+        &[("init.json", init)],
+        &[("init.txt", PLAIN)],
+    ] {
+        let data: serde_json::Value = fields.iter().map(|it| (it.0, encode(it.1))).collect();
+        let applied = format!("{{\"data\": {data}}}\n");
+        let secret = serde_json::json!({
+            "apiVersion": "v1", "data": data, "kind": "Secret",
+            "metadata": {"annotations": {"kubectl.kubernetes.io/last-applied-configuration": applied}},
+        });
+        let list = serde_json::json!({"kind": "List", "items": [secret]});
+        for object in [secret, list] {
+            for text in [
+                format!("{object:#}"),
+                serde_saphyr::to_string(&object).unwrap(),
+            ] {
+                assert_eq!(read(text.as_bytes()), [A, B, TOKEN], "{text}");
+            }
+        }
+    }
+    let by_hand = fill("kind: Secret\ndata: {a: '@A'}\nstringData: {b: '@B', c: '@T'}\n");
+    assert_eq!(read(by_hand.as_bytes()), [A, B, TOKEN]);
+    let only = format!("kind: Secret\ndata: {{a: {}}}\n", encode("@O"));
+    assert_eq!(read(only.as_bytes()), [ONLY, ""]);
+}
+
+#[test]
+fn appended_set_of_shares_is_named_with_the_command_that_keeps_it() {
+    let work = tempfile::tempdir().unwrap();
+    let (json, plain) = (
+        "{\n\"keys_base64\": [\"@A\", \"@B\"]\n}\n",
+        "Key 1: @A\nKey 2: @B\n",
+    );
+    for old in [
+        "Unseal Key 1: @O\n",
+        "{\n\"unseal_keys_b64\": [\"@O\"]\n}\n",
+    ] {
+        for new in [json, plain] {
+            let text = fill(&format!("{old}\n{new}"));
+            let error = Keys::parse(&text).unwrap_err();
+            let line = old.lines().count() + 2;
+            assert!(
+                error.contains(&format!(
+                    "2 sets of unseal shares, which begin in lines 1 and {line}"
+                )),
+                "{error}"
+            );
+            std::fs::write(work.path().join("FILE"), text).unwrap();
+            let kept = crate::expect(work.path(), error.split('\'').nth(1).unwrap(), 0, &[]);
+            assert_eq!(read(kept.as_bytes()), [A, B, ""]);
+        }
+    }
+    // The same shares again, and recovery keys beside them, are no second set.
+    for form in [
+        "Key 1: @A\nKey 1 (hex): @HA\n",
+        "Recovery Key 1: @O\nUnseal Key 1: @A\n",
+    ] {
+        assert_eq!(read(fill(form).as_bytes())[0], A);
+    }
+}
+
 #[test]
 fn only_share_keeps_its_padding_and_needs_no_token() {
     for form in [
@@ -130,6 +213,12 @@ fn bad_share_is_named_by_its_number() {
         .collect();
     let judge = |shares: &[String]| Keys::parse(&shares.join("\n")).unwrap().find_bad_share(3);
     assert_eq!(judge(&shares), None);
+    let others = [A.to_owned(), B.to_owned()];
+    let two_sets = |sets: [&[String]; 2]| judge(&sets.concat()).unwrap();
+    assert!(two_sets([&others, &shares]).contains("two sets: 1 to 2, and 3 to 7"));
+    assert!(two_sets([&shares, &others]).contains("two sets: 1 to 5, and 6 to 7"));
+    let single = Keys::parse(&fill("@A\n@O")).unwrap().find_bad_share(1);
+    assert!(single.unwrap().contains("has a single one"));
     for index in 0..5 {
         let with = |share: String| {
             let mut shares = shares.clone();
@@ -151,6 +240,7 @@ fn bad_share_is_named_by_its_number() {
                 .contains(&format!("share {number} of 5 does not have the length"))
         );
         assert!(with(A.repeat(8)).contains("encrypted with PGP"));
+        assert!(with(encode(own)).contains("in base64 twice"));
     }
     let four = [&shares[..3], &[A.to_owned()]].concat();
     assert!(

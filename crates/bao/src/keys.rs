@@ -1,6 +1,8 @@
 //! Unseal shares and a token, from `bao operator init` or the unseal Secret.
 
+mod bad_share;
 mod cli_token;
+mod manifest;
 mod shares;
 mod text;
 
@@ -13,7 +15,7 @@ use zeroize::Zeroizing;
 
 pub use self::cli_token::CliToken;
 use baoctl_core::files;
-use baoctl_storage::shamir::{Secret, belong_together, combine_shares, split_secret};
+use baoctl_storage::shamir::{Secret, combine_shares, split_secret};
 
 /// The field of the unseal Secret with the shares, one per line.
 pub const UNSEAL_KEY: &str = "unseal-key";
@@ -56,62 +58,6 @@ impl Keys {
         let mut bytes = Zeroizing::new(Vec::with_capacity(1 << 16));
         files::read_up_to(from, MAX_KEYS_BYTES, &mut bytes).map_err(|it| it.to_string())?;
         text::parse(&text::decode(&bytes), needs_share)
-    }
-
-    /// Names a share that cannot be right, by its number. `threshold` is 0 if it is not known.
-    pub fn find_bad_share(&self, threshold: u32) -> Option<String> {
-        let (mut numbers, mut shares, of) = (Vec::new(), Vec::new(), self.shares.len());
-        for (number, share) in (1..).zip(&self.shares) {
-            let problem = match decode_share(share) {
-                None => "is neither hex nor base64: give it as `bao operator init` printed it",
-                Some(bytes) if bytes.len() > 100 => {
-                    "is encrypted with PGP: its holder decrypts it with `base64 -d | gpg -dq`"
-                }
-                Some(bytes) if threshold > 1 && bytes.len() == 32 => {
-                    "does not have the length of a share of this server, but that of a single key: if the keys were \
-                     rotated, give the new shares"
-                }
-                Some(bytes) if threshold > 1 && bytes.len() != 33 => {
-                    "does not have the length of a share of this server: 44 characters, or 66 in hex"
-                }
-                Some(bytes) => {
-                    if !shares.contains(&bytes) {
-                        numbers.push(number);
-                        shares.push(bytes);
-                    }
-                    continue;
-                }
-            };
-            return Some(format!("unseal share {number} of {of} {problem}"));
-        }
-        let threshold = threshold as usize;
-        if threshold < 2 || belong_together(&shares, threshold) {
-            return None;
-        }
-        // One wrong share spoils each threshold below the number of shares.
-        if let Some(own) = (threshold..shares.len()).find(|it| belong_together(&shares, *it)) {
-            return Some(format!(
-                "the {} unseal shares belong together, but not to this snapshot or server: their threshold is {own}, \
-                 and it needs {threshold}. Give the shares that were valid for it",
-                shares.len()
-            ));
-        }
-        let is_stray = |index: &usize| {
-            let others = [&shares[..*index], &shares[index + 1..]].concat();
-            others.len() > threshold && belong_together(&others, threshold)
-        };
-        Some(match (0..shares.len()).find(is_stray) {
-            Some(index) => format!(
-                "unseal share {} does not belong to the others: correct it, or leave it out",
-                numbers[index]
-            ),
-            None => format!(
-                "the {} unseal shares do not belong together: one is mistyped, or they are of another server or rotation. \
-                 With {} or more, baoctl can tell a single wrong one",
-                shares.len(),
-                threshold + 2
-            ),
-        })
     }
 
     /// Returns the text that [`Keys::parse`] reads.

@@ -2,26 +2,24 @@
 //!
 //! JSON and lines both become labelled values. The label says what a value is, or else its shape.
 
-use secrecy::SecretString;
+mod choice;
+
+use std::ops::RangeInclusive;
+
 use serde_json::Value;
 use zeroize::Zeroizing;
 
-use super::{Keys, decode_share};
+use self::choice::{choose_shares, choose_token};
+use super::Keys;
+use super::manifest::{Field, read_fields};
 
 const NO_SHARE: &str = "found no unseal share. baoctl reads the output of `bao operator init` in any format, the \
-                                   download of the web UI, `NAME=VALUE` lines, or one share on each line";
+                                   download of the web UI, a Secret as `kubectl` prints it, `NAME=VALUE` lines, or one share on each line";
 
-/// Words of a label of shares, besides numbers. One of the first four is in it.
-const SHARE_WORDS: [&str; 14] = [
-    "key", "keys", "share", "shares", "unseal", "recovery", "master", "b", "base", "hex", "bao",
-    "openbao", "vault", "export",
-];
-/// Words of a label that has something else than the token itself.
-const NO_TOKEN_WORDS: [&str; 6] = ["accessor", "ttl", "file", "path", "duration", "policies"];
 /// The beginnings of service tokens and batch tokens.
 const TOKEN_PREFIXES: [&str; 4] = ["s.", "b.", "hvs.", "hvb."];
 /// Characters of a share, from one in base64 that is cut off to one in hex that is too long.
-const SHARE_LENGTH: std::ops::RangeInclusive<usize> = 40..=70;
+const SHARE_LENGTH: RangeInclusive<usize> = 40..=70;
 /// Least characters of a share that is encrypted with PGP.
 const ENCRYPTED_LENGTH: usize = 200;
 
@@ -29,6 +27,10 @@ const ENCRYPTED_LENGTH: usize = 200;
 struct Labelled {
     label: Vec<String>,
     value: Zeroizing<String>,
+    /// The numbers of its line, or of the first and the last line of its JSON.
+    lines: RangeInclusive<usize>,
+    /// True for the first of a list, as in `Key 1`.
+    is_first: bool,
 }
 
 /// Decodes UTF-8, UTF-16 and single-byte encodings. Drops colours and invisible characters.
@@ -54,16 +56,16 @@ pub(super) fn parse(text: &str, needs_share: bool) -> Result<Keys, String> {
         "AGE ENCRYPTED",
         "age-encryption.org",
         "$ANSIBLE_VAULT",
+        "encryptedData",
     ];
     if locks.iter().any(|it| text.contains(it)) {
         return Err("it is encrypted: name a command that decrypts it with --keys-command".into());
     }
-    let mut values = Vec::new();
-    match find_json(text) {
-        Some(start) => read_json(text, start, &mut values)?,
-        None => read_lines(text, &mut values),
-    }
-    let shares = choose_shares(&values);
+    let values = match read_fields(text) {
+        Some(fields) => read_secret(fields),
+        None => read_text(text, &[])?,
+    };
+    let shares = choose_shares(&values)?;
     let token = choose_token(&values);
     // The checks say how many a server needs.
     if shares.is_empty() && (needs_share || token.is_empty()) && !text.contains("unseal_keys_b64") {
@@ -71,6 +73,53 @@ pub(super) fn parse(text: &str, needs_share: bool) -> Result<Keys, String> {
     }
     let token = token.into();
     Ok(Keys { shares, token })
+}
+
+/// Reads the fields of a Secret, whatever they are called. Its other fields may look like shares.
+fn read_secret(fields: Vec<Field>) -> Vec<Labelled> {
+    let read = |(name, text): Field| read_text(&text, &split_label(&name)).unwrap_or_default();
+    let fields = fields.into_iter().filter(|it| !it.1.contains("-----BEGIN"));
+    let mut values: Vec<Labelled> = fields.flat_map(read).collect();
+    let length = if values.iter().any(Labelled::is_one_of_several) {
+        33
+    } else {
+        32
+    };
+    values.retain_mut(|it| {
+        // Its lines are not those of the file.
+        it.is_first = false;
+        let has_length = it.decode().is_some_and(|it| it.len() == length);
+        has_length || it.is_named_share() || it.has(&["token"]) || is_token_shaped(&it.value)
+    });
+    values
+}
+
+/// Reads JSON or lines. `label` is that of values without one of their own.
+fn read_text(text: &str, label: &[String]) -> Result<Vec<Labelled>, String> {
+    let mut values = Vec::new();
+    let Some(start) = find_json(text) else {
+        read_lines(text, 1, label, &mut values);
+        return Ok(values);
+    };
+    // Around JSON stand messages, or the shares of another rotation.
+    let read_named = |part: &str, line: usize| {
+        let mut found = Vec::new();
+        read_lines(part, line, &[], &mut found);
+        found.into_iter().filter(Labelled::is_named_share)
+    };
+    values.extend(read_named(&text[..start], 1));
+    let mut end = read_json(text, start, label, &mut values)?;
+    while let Some(next) = find_json(&text[end..])
+        && let Ok(after) = read_json(text, end + next, label, &mut values)
+    {
+        end = after;
+    }
+    values.extend(read_named(&text[end..], line_at(text, end)));
+    Ok(values)
+}
+
+fn line_at(text: &str, at: usize) -> usize {
+    text[..at].matches('\n').count() + 1
 }
 
 /// Returns the first byte of JSON. Messages of `kubectl exec` or `ssh` may stand before it.
@@ -88,7 +137,13 @@ fn find_json(text: &str) -> Option<usize> {
     None
 }
 
-fn read_json(text: &str, start: usize, values: &mut Vec<Labelled>) -> Result<(), String> {
+/// Reads the document of JSON at `start`, and returns its end.
+fn read_json(
+    text: &str,
+    start: usize,
+    label: &[String],
+    values: &mut Vec<Labelled>,
+) -> Result<usize, String> {
     let mut documents = serde_json::Deserializer::from_str(&text[start..]).into_iter();
     let document = documents.next().transpose().map_err(|error| {
         let line = text[..start].matches('\n').count() + error.line();
@@ -98,8 +153,14 @@ fn read_json(text: &str, start: usize, values: &mut Vec<Labelled>) -> Result<(),
             "line {line} is no valid JSON, as `bao operator init -format=json` prints it: {problem}"
         )
     })?;
-    flatten(document.unwrap_or_default(), &[], values);
-    Ok(())
+    let (known, end) = (values.len(), start + documents.byte_offset());
+    flatten(document.unwrap_or_default(), label, values);
+    let begin = text.len() - text[start..].trim_start().len();
+    let lines = line_at(text, begin)..=line_at(text, end);
+    for value in &mut values[known..] {
+        value.lines = lines.clone();
+    }
+    Ok(end)
 }
 
 fn flatten(value: Value, label: &[String], values: &mut Vec<Labelled>) {
@@ -109,7 +170,17 @@ fn flatten(value: Value, label: &[String], values: &mut Vec<Labelled>) {
                 add(label, line, values);
             }
         }
-        Value::Array(items) => items.into_iter().for_each(|it| flatten(it, label, values)),
+        Value::Array(items) => {
+            let known = values.len();
+            for item in items {
+                flatten(item, label, values);
+            }
+            values
+                .iter_mut()
+                .skip(known)
+                .take(1)
+                .for_each(|it| it.is_first = true);
+        }
         Value::Object(fields) => {
             for (name, value) in fields {
                 flatten(value, &split_label(&name), values);
@@ -119,11 +190,15 @@ fn flatten(value: Value, label: &[String], values: &mut Vec<Labelled>) {
     }
 }
 
-/// Reads `label: value`, `label=value`, and lines without a label.
-fn read_lines(text: &str, values: &mut Vec<Labelled>) {
-    let mut heading = Vec::new();
-    for line in text.split(['\n', '\r']).map(str::trim) {
-        let line = line.split(" #").next().unwrap_or_default();
+/// Reads `label: value`, `label=value`, and lines without a label. `first` is the first one's number.
+fn read_lines(text: &str, first: usize, heading: &[String], values: &mut Vec<Labelled>) {
+    let mut heading = heading.to_vec();
+    let lines = text.split('\n').zip(first..);
+    for (line, number) in
+        lines.flat_map(|(line, number)| line.split('\r').map(move |it| (it, number)))
+    {
+        let (known, mut is_first) = (values.len(), false);
+        let line = line.trim().split(" #").next().unwrap_or_default();
         if line.starts_with('#') || line.starts_with("//") && line.contains(' ') {
             continue;
         }
@@ -131,6 +206,9 @@ fn read_lines(text: &str, values: &mut Vec<Labelled>) {
         let pair = line.split_once([':', '=']);
         match pair.filter(|(label, _)| !split_words(label).any(is_share_shaped)) {
             Some((label, value)) => {
+                is_first = label
+                    .split(|it: char| !it.is_ascii_digit())
+                    .any(|it| it == "1");
                 let label = split_label(label);
                 add(&label, value, values);
                 let is_heading = split_words(value).next().is_none();
@@ -140,6 +218,9 @@ fn read_lines(text: &str, values: &mut Vec<Labelled>) {
                 add(&heading, line, values);
             }
             None => add(&[], line, values),
+        }
+        for value in &mut values[known..] {
+            (value.lines, value.is_first) = (number..=number, std::mem::take(&mut is_first));
         }
     }
 }
@@ -159,6 +240,8 @@ fn add(label: &[String], value: &str, values: &mut Vec<Labelled>) {
     values.extend(found.into_iter().map(|it| Labelled {
         label: label.to_vec(),
         value: Zeroizing::new(it.to_owned()),
+        lines: 0..=0,
+        is_first: false,
     }));
 }
 
@@ -194,59 +277,4 @@ fn is_share_shaped(word: &str) -> bool {
 
 fn is_token_shaped(word: &str) -> bool {
     word.len() > 20 && TOKEN_PREFIXES.iter().any(|it| word.starts_with(it))
-}
-
-impl Labelled {
-    fn has(&self, words: &[&str]) -> bool {
-        self.label.iter().any(|it| words.contains(&it.as_str()))
-    }
-
-    /// True if its label names shares and nothing else.
-    fn is_named_share(&self) -> bool {
-        let is_known = |it: &String| SHARE_WORDS.contains(&it.as_str());
-        self.has(&SHARE_WORDS[..4]) && self.label.iter().all(is_known)
-    }
-
-    /// True for the bytes of one share of several: other secrets hardly have that length.
-    fn is_one_of_several(&self) -> bool {
-        decode_share(&self.value.as_str().into()).is_some_and(|it| it.len() == 33)
-    }
-}
-
-fn choose_shares(values: &[Labelled]) -> Vec<SecretString> {
-    let has_named = values.iter().any(Labelled::is_named_share);
-    let is_share = |it: &&Labelled| {
-        let is_shaped = !it.has(&["token"]) && is_share_shaped(&it.value);
-        it.is_named_share() && !is_token_shaped(&it.value)
-            || is_shaped && (!has_named || it.is_one_of_several())
-    };
-    let mut shares: Vec<&Labelled> = values.iter().filter(is_share).collect();
-    // Recovery keys become the unseal keys when a seal is migrated to Shamir. Servers print each
-    // share in base64 and in hex.
-    let preferred: [fn(&&Labelled) -> bool; 2] = [
-        |it| !it.has(&["recovery"]),
-        |it| it.is_named_share() && it.has(&["b", "base"]),
-    ];
-    for is_preferred in preferred {
-        if shares.iter().any(is_preferred) {
-            shares.retain(is_preferred);
-        }
-    }
-    shares.iter().map(|it| it.value.as_str().into()).collect()
-}
-
-/// Returns the root token, or else another one; empty without any.
-fn choose_token(values: &[Labelled]) -> &str {
-    let rank = |it: &Labelled| {
-        let is_ours = |word: &String| {
-            ["initial", "root", "token"].contains(&word.as_str())
-                || SHARE_WORDS[10..].contains(&word.as_str())
-        };
-        let is_named = it.has(&["token"]) && it.label.iter().all(is_ours);
-        let is_shaped = is_token_shaped(&it.value) && !it.has(&NO_TOKEN_WORDS);
-        (is_named || is_shaped).then(|| (!it.has(&["root"]), !is_named))
-    };
-    let tokens = values.iter().filter_map(|it| Some((rank(it)?, it)));
-    let first = tokens.min_by_key(|it| it.0);
-    first.map_or("", |it| it.1.value.as_str())
 }
