@@ -359,9 +359,24 @@ fn what_file_storage_cannot_keep_is_refused_before_anything_stops() {
     };
     for name in ["x".repeat(250), "a..b".to_owned()] {
         call(&target, "POST", &format!("legacy/{name}"), &json!({"v": 1}));
-        refuse("fits into no file");
+        refuse(&format!("\"legacy/{name}\""));
         call(&target, "DELETE", &format!("legacy/{name}"), &Value::Null);
     }
+    // The key of a versioned secret is longer than its name, and encrypted.
+    let name = format!("team/{}", "y".repeat(160));
+    call(
+        &target,
+        "POST",
+        &format!("secret/data/{name}"),
+        &json!({"data": {"v": 1}}),
+    );
+    refuse(&format!("\"secret/{name}\""));
+    call(
+        &target,
+        "DELETE",
+        &format!("secret/metadata/{name}"),
+        &Value::Null,
+    );
     let log = target.work().join("nodes/openbao-0/data/sys/audit.log");
     fs::write(&log, "the operator's").unwrap();
     refuse("sys/audit.log is among the old data");

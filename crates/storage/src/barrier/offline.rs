@@ -6,8 +6,10 @@ use std::path::PathBuf;
 
 use flate2::read::GzDecoder;
 use itertools::Itertools;
+use prost::Message;
 use serde_json::{Value, json};
 
+use super::kv::SecretMetadata;
 use super::{Barrier, BarrierError, KEYRING, UNSEAL_KEYS};
 use crate::shamir::Secret;
 use crate::{DataSource, ReadOptions, SnapshotReader, SourceState, StorageError, data_dir};
@@ -42,9 +44,10 @@ pub enum OfflineError {
     Barrier(#[from] BarrierError),
     #[error("the mount {0:?} belongs to a namespace that does not exist")]
     Orphan(String),
+    /// The names of entries that file storage cannot hold, as a list in a sentence.
     #[error(
-        "the entry {0:?} fits into no file: its name has `..`, or a part that is empty or too long. Give that \
-         secret another name"
+        "each of these fits into no file, because its name has `..`, or a part that is empty or too long: {0}. Write it \
+         under another name, and delete the old one: a versioned secret with `bao kv metadata delete`"
     )]
     Unfit(String),
 }
@@ -173,6 +176,23 @@ pub struct OpenCopy {
 }
 
 impl OpenCopy {
+    /// Returns the path by which clients know an entry; `None` for one of no mount.
+    pub(crate) fn name_entry(&self, key: &str, value: &[u8]) -> Option<String> {
+        let mount = self.mounts.iter().find(|it| key.starts_with(&it.entries))?;
+        let rest = &key[mount.entries.len()..];
+        // The key of a versioned secret has its name encrypted, and its metadata in plain.
+        let read_metadata = || {
+            (mount.kind == "kv" && rest.split('/').nth(1) == Some("metadata")).then_some(())?;
+            let plain = self.barrier.decrypt_entry(key, value).ok()?;
+            Some(SecretMetadata::decode(plain.as_slice()).ok()?.path)
+        };
+        Some(format!(
+            "{}{}",
+            mount.path,
+            read_metadata().as_deref().unwrap_or(rest)
+        ))
+    }
+
     /// Returns the sorted paths of the mounts that may contact other systems.
     pub fn list_outside_mounts(&self) -> Vec<String> {
         let found = self.mounts.iter().filter(|it| it.reaches_outside);

@@ -6,9 +6,12 @@ use super::entry::encode;
 use super::pack::append_file;
 use crate::barrier::offline::{EntryEdits, OfflineError, Result, StoredCopy};
 use crate::key::{key_to_path, split};
+use crate::shamir::Secret;
 use crate::{Digest, DigestList, EntryFilter, StorageError};
 use baoctl_core::files::{PrivateFile, file_error};
 
+/// The most entries that a refusal names.
+const MAX_NAMED: usize = 10;
 /// The tables that only a server on Raft uses, and the locks.
 const OF_RAFT: [&str; 6] = [
     "core/initialize-lock",
@@ -20,8 +23,11 @@ const OF_RAFT: [&str; 6] = [
 ];
 
 /// Returns the manifest of an edited snapshot's files, and archives those that `base` lacks.
+///
+/// `keys` serve only to name the secrets that fit into no file.
 pub fn archive_changes(
     snapshot: &StoredCopy,
+    keys: &[Secret],
     edits: &EntryEdits,
     base: &DigestList,
     to: &Path,
@@ -30,8 +36,9 @@ pub fn archive_changes(
     let mut tar = tar::Builder::new(PrivateFile::create(to).map_err(StorageError::from)?);
     let (mut manifest, filter) = (DigestList::default(), EntryFilter::Without(OF_RAFT.into()));
     let mut add = |key: &str, value: &[u8]| -> Result<()> {
-        let path = key_to_path(key).ok().filter(|_| is_usable(key));
-        let path = path.ok_or_else(|| OfflineError::Unfit(key.to_owned()))?;
+        let Some(path) = find_file(key) else {
+            return Err(OfflineError::Unfit(name_unfit(snapshot, keys, &filter)?));
+        };
         let file = encode(value);
         let digest = Digest::of(&file);
         // The `tar` of BusyBox refuses an archive without a file.
@@ -53,7 +60,29 @@ pub fn archive_changes(
     Ok(manifest)
 }
 
-/// True if a server on file storage can read and write this key. It writes `_NAME.temp` first.
-fn is_usable(key: &str) -> bool {
-    !key.contains("..") && split(key).1.len() <= 249 && key.split('/').all(|it| it.len() <= 255)
+/// Returns the file of a key that a server on file storage can use. It writes `_NAME.temp` first.
+fn find_file(key: &str) -> Option<String> {
+    let is_usable = !key.contains("..")
+        && split(key).1.len() <= 249
+        && key.split('/').all(|it| it.len() <= 255);
+    key_to_path(key).ok().filter(|_| is_usable)
+}
+
+/// Lists the entries that fit into no file, by the paths of clients as far as the keys open them.
+fn name_unfit(snapshot: &StoredCopy, keys: &[Secret], filter: &EntryFilter) -> Result<String> {
+    let (open, mut names, mut more) = (snapshot.open(keys).ok(), Vec::new(), 0);
+    snapshot.for_each(|key, value| {
+        if !filter.keeps(key) || find_file(key).is_some() {
+            return Ok(());
+        }
+        if names.len() < MAX_NAMED {
+            let name = open.as_ref().and_then(|it| it.name_entry(key, value));
+            names.push(format!("{:?}", name.as_deref().unwrap_or(key)));
+        } else {
+            more += 1;
+        }
+        Ok(())
+    })?;
+    names.extend((more > 0).then(|| format!("and {more} more")));
+    Ok(names.join(", "))
 }

@@ -91,7 +91,7 @@ impl KeepWrites {
                 !has_children || parse_version(&source.version) >= vec![2, 6],
                 "before 2.6 a server would not find the mounts of child namespaces on file storage"
             );
-            Ok(archive_changes(&copy, &edits, &base, &to)?)
+            Ok(archive_changes(&copy, &keys, &edits, &base, &to)?)
         })
         .await
     }
