@@ -48,6 +48,25 @@ fn oversized_input_is_refused_with_its_name_and_the_limit() {
 }
 
 #[test]
+fn data_below_the_deepest_level_is_refused_with_that_limit() {
+    let work = with_data();
+    let make = "baoctl snapshot convert data --out s; levels=$(printf 'd/%.0s' $(seq 31))
+                mkdir -p near/$levels far/d/$levels snapshot/d/d/$levels
+                cp -r data near/$levels; cp -r data far/d/$levels; cp s snapshot/d/d/$levels
+                baoctl snapshot diff near s";
+    expect(work.path(), make, 0, &["4 identical"]);
+    for input in ["far", "snapshot"] {
+        let words = [input, "the limit of 32 levels"];
+        expect(
+            work.path(),
+            &format!("baoctl snapshot verify {input}"),
+            1,
+            &words,
+        );
+    }
+}
+
+#[test]
 fn every_page_that_a_message_names_is_in_the_program() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
     // The manual pages escape hyphens, and are made of the sources.

@@ -86,3 +86,51 @@ fn printed_line_decrypts_an_encrypted_snapshot() {
         &[],
     );
 }
+
+#[test]
+fn printed_line_restores_a_file_from_a_terminal_or_from_base64() {
+    let work = with_data();
+    // Enough to have line feeds after its compression.
+    let entry = r#"printf '{"Value":"%s"}\n' $(seq 9999 | gzip | base64 -w0) >data/sys/_b"#;
+    expect(
+        work.path(),
+        &format!("{entry}; {SNAPSHOT}; tar -cf t data; gzip <t >z"),
+        0,
+        &[],
+    );
+    let terminal = r"perl -pe 's/\n/\r\n/'";
+    for file in ["s", "t", "z"] {
+        for (change, cause) in [
+            (terminal, "as from a terminal"),
+            ("base64", "the format base64"),
+            ("base64 -w0", "the format base64"),
+            (&format!("base64 | {terminal}"), "the format base64"),
+        ] {
+            let script =
+                format!("cat {file} | {change} >'my copy'; baoctl snapshot verify 'my copy'");
+            let refusal = expect(work.path(), &script, 1, &[cause]);
+            let line = refusal
+                .split("as in `")
+                .nth(1)
+                .unwrap()
+                .split('`')
+                .next()
+                .unwrap();
+            expect(
+                work.path(),
+                &format!("{line}; cmp {file} 'my copy.plain'"),
+                0,
+                &[],
+            );
+        }
+    }
+    let unicode = "iconv -f latin1 -t utf-16 s >c; baoctl snapshot verify c";
+    expect(work.path(), unicode, 1, &["it was saved as text"]);
+}
+
+#[test]
+fn intact_archive_with_the_line_ends_of_windows_is_read() {
+    let work = with_data();
+    let script = r"find data -type f -exec perl -pi -e 's/\n?\z/\r\n/' {} +; tar -cf c data; baoctl snapshot diff c data";
+    expect(work.path(), script, 0, &["4 identical"]);
+}

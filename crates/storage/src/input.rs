@@ -5,6 +5,7 @@
 
 mod kind;
 mod search;
+mod terminal;
 mod unpack;
 
 use std::fs::File;

@@ -65,6 +65,17 @@ impl Archive {
         (!has_members).then(|| self.open_tar()).transpose()
     }
 
+    /// True if it cannot be read to its end.
+    pub(crate) fn is_damaged(&self) -> bool {
+        match self.format {
+            Format::Tar | Format::Zip => self.for_each(&mut |_| Ok(())).is_err(),
+            Format::Gzip | Format::Zstd => {
+                let read = |mut it| io::copy(&mut it, &mut io::sink());
+                self.open_tar().and_then(read).is_err()
+            }
+        }
+    }
+
     fn rewind(&self) -> io::Result<File> {
         let mut file = self.file.try_clone()?;
         file.rewind()?;

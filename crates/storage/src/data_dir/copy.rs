@@ -26,11 +26,20 @@ pub struct DataCopy {
     root: String,
     /// The directories in it that have the data of another time or server.
     backups: BTreeSet<String>,
-    pub(crate) has_keyring: bool,
+    pub(crate) search: KeyringSearch,
     /// True if a Raft store lies beside the data.
     pub has_store: bool,
     /// True if the data has the migration lock.
     pub is_locked: bool,
+}
+
+/// The result of the search for a keyring.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum KeyringSearch {
+    Found,
+    Missing,
+    /// There is none down to [`MAX_DEPTH`], and there are deeper directories.
+    TooDeep,
 }
 
 #[derive(Debug)]
@@ -56,8 +65,9 @@ impl DataCopy {
     /// Searches a directory or an archive, which errors call `path`.
     pub fn find(container: Container, path: &Path) -> Result<Self> {
         let (mut keyrings, mut marks) = (BTreeSet::new(), BTreeSet::new());
+        let mut has_deeper_levels = false;
         match &container {
-            Container::Directory(top) => find_keyrings(top, "", &mut keyrings),
+            Container::Directory(top) => has_deeper_levels = find_keyrings(top, "", &mut keyrings),
             Container::Archive(archive) => archive.for_each(&mut |member| {
                 let name = String::from_utf8_lossy(member.path);
                 if (name.ends_with(STORE) || name.ends_with(LOCK_FILE))
@@ -93,13 +103,17 @@ impl DataCopy {
             );
             return Err(refuse(path, &why));
         }
-        let (has_keyring, root) = (!roots.is_empty(), roots.pop().unwrap_or_default());
+        let (search, root) = match roots.pop() {
+            Some(root) => (KeyringSearch::Found, root),
+            None if has_deeper_levels => (KeyringSearch::TooDeep, String::new()),
+            None => (KeyringSearch::Missing, String::new()),
+        };
         let has = |name: &str| match &container {
             Container::Directory(top) => top.join(&root).join(name).is_file(),
             Container::Archive(_) => marks.contains(&format!("{root}{name}")),
         };
         Ok(Self {
-            has_keyring,
+            search,
             has_store: has(STORE),
             is_locked: has(LOCK_FILE),
             container,
@@ -180,21 +194,25 @@ pub(crate) fn refuse(path: &Path, why: &str) -> StorageError {
 }
 
 /// Adds the directories with a keyring, each after the length of its path. Links are not followed.
-fn find_keyrings(top: &Path, below: &str, found: &mut BTreeSet<(usize, String)>) {
+///
+/// Returns true if there are directories below [`MAX_DEPTH`].
+fn find_keyrings(top: &Path, below: &str, found: &mut BTreeSet<(usize, String)>) -> bool {
     let directory = top.join(below);
     let is_data = directory.join(KEYRING_FILE).symlink_metadata().is_ok();
     if is_data {
         found.insert((below.len(), below.to_owned()));
     }
-    if below.matches('/').count() >= MAX_DEPTH || found.len() >= MAX_KEYRINGS {
-        return;
+    if found.len() >= MAX_KEYRINGS {
+        return false;
     }
+    let (is_last_level, mut has_deeper) = (below.matches('/').count() >= MAX_DEPTH, false);
     // What cannot be listed here fails later, if it belongs to the data.
     for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
         let name = entry.file_name();
         let name = name.to_string_lossy();
         if entry.file_type().is_ok_and(|it| it.is_dir()) && !(is_data && is_store(&name)) {
-            find_keyrings(top, &format!("{below}{name}/"), found);
+            has_deeper |= is_last_level || find_keyrings(top, &format!("{below}{name}/"), found);
         }
     }
+    has_deeper
 }

@@ -18,6 +18,8 @@ type ForeignFormat = [&'static str; 3];
 const AGE: ForeignFormat = ["age", "age -d", " -i KEY_FILE"];
 const PGP: ForeignFormat = ["PGP", "gpg -d", ""];
 const OPENSSL: ForeignFormat = ["OpenSSL", "openssl enc -d", " -aes-256-cbc -pbkdf2 -in"];
+/// GNU reads `-i` as "skip carriage returns", and macOS as "this file".
+const BASE64: ForeignFormat = ["base64", "base64 -d", " -i"];
 const FOREIGN: [(&[u8], ForeignFormat); 11] = [
     (b"\xfd7zXZ", ["xz", "xz -d", " -c"]),
     (b"BZh", ["bzip2", "bzip2 -d", " -c"]),
@@ -40,6 +42,8 @@ pub(super) enum FileKind {
     Store,
     Packed(Format),
     Foreign(ForeignFormat),
+    /// A gzip file that a program has saved as Unicode text.
+    Garbled,
     Empty,
     Unknown,
 }
@@ -48,6 +52,20 @@ pub(super) fn read_head(from: impl Read) -> io::Result<Vec<u8>> {
     let mut head = Vec::new();
     from.take(HEAD).read_to_end(&mut head)?;
     Ok(head)
+}
+
+/// True for the beginning of a snapshot, a store or an archive in base64.
+fn is_data_in_base64(head: &[u8]) -> bool {
+    let mut text = head.to_vec();
+    text.retain(|it| !it.is_ascii_whitespace());
+    text.truncate(text.len() / 4 * 4);
+    let kind = base64_simd::STANDARD
+        .decode_to_vec(text)
+        .map(|it| FileKind::of(&it));
+    matches!(
+        kind,
+        Ok(FileKind::Snapshot | FileKind::Store | FileKind::Packed(_))
+    )
 }
 
 impl FileKind {
@@ -66,6 +84,8 @@ impl FileKind {
             [0x84 | 0x8c | 0xc1 | 0xc3, _, 3..=6, ..] | [0x85 | 0xc1, _, _, 3 | 6, ..] => {
                 Self::Foreign(PGP)
             }
+            [0xff, 0xfe, 0x1f, 0, ..] | [0x1f, 0xef, 0xbf, 0xbd, ..] => Self::Garbled,
+            _ if is_data_in_base64(head) => Self::Foreign(BASE64),
             _ => Self::Unknown,
         }
     }
@@ -79,6 +99,10 @@ impl FileKind {
         Some(match self {
             Self::Snapshot | Self::Store | Self::Packed(_) => return None,
             Self::Empty => "it is empty".to_owned(),
+            Self::Garbled => {
+                "it was saved as text, as by `>` of PowerShell, which changes its bytes: fetch it again, as with `kubectl cp`"
+                    .to_owned()
+            }
             Self::Unknown => {
                 "it is no snapshot, no Raft store, no directory and no tar, gzip, zstd or zip file"
                     .to_owned()

@@ -11,9 +11,9 @@ use tempfile::TempDir;
 
 use super::kind::{FileKind, read_head};
 use super::search::{STATE, list_candidates, split_name};
-use super::{FoundSnapshot, Input, Preference, STORE};
+use super::{FoundSnapshot, Input, Preference, STORE, terminal};
 use crate::data_dir::archive::Archive;
-use crate::data_dir::copy::{Container, refuse};
+use crate::data_dir::copy::{Container, KeyringSearch, MAX_DEPTH, refuse};
 use crate::{DataCopy, Result, StorageError, save_replayed_store};
 use baoctl_core::files::{create_scratch_in, directory_of, file_error};
 use baoctl_core::model::quote;
@@ -121,14 +121,27 @@ impl<'a> Unpacker<'a> {
         self.open_file(&file)
     }
 
+    /// Returns the name by which the operator knows a file, for a shell.
+    fn quote_name(&self, path: &Path) -> String {
+        let is_temporary = self.directory.iter().any(|it| path.starts_with(it.path()));
+        match &self.member {
+            Some(member) if self.packings > 0 => quote(member),
+            _ if is_temporary => "FILE".to_owned(),
+            _ => quote(&path.to_string_lossy()),
+        }
+    }
+
     fn open_file(&mut self, path: &Path) -> Result<Input> {
-        let format = match FileKind::of_file(path).map_err(file_error("read", path))? {
+        let kind = FileKind::of_file(path).map_err(file_error("read", path))?;
+        if terminal::went_through_terminal(path, kind).map_err(file_error("read", path))? {
+            return Err(self.refuse(&terminal::describe_refusal(&self.quote_name(path))));
+        }
+        let format = match kind {
             FileKind::Snapshot => return Ok(Input::Snapshot(self.hand_over(path))),
             FileKind::Store => return self.open_store(path, &directory_of(path).join(LOG)),
             FileKind::Packed(format) => format,
             other => {
-                let packed = self.member.as_ref().filter(|_| self.packings > 0);
-                let name = packed.map_or_else(|| quote(&path.to_string_lossy()), |it| quote(it));
+                let name = self.quote_name(path);
                 return Err(self.refuse(&other.describe_refusal(&name).unwrap_or_default()));
             }
         };
@@ -149,12 +162,18 @@ impl<'a> Unpacker<'a> {
     fn open_container(&mut self, container: Container) -> Result<Input> {
         let copy = DataCopy::find(container, self.given)?;
         let has_moved = copy.has_store && copy.is_locked && self.preference == Preference::Store;
-        let found = match (has_moved, copy.has_keyring) {
+        let found = match (has_moved, copy.search == KeyringSearch::Found) {
             (true, _) => vec![format!("{}{STORE}", copy.root())],
             (false, true) => Vec::new(),
             (false, false) => list_candidates(&copy.container)?,
         };
         let path = match &found[..] {
+            [] if copy.search == KeyringSearch::TooDeep => {
+                return Err(self.refuse(&format!(
+                    "it has no keyring and no snapshot within the limit of {MAX_DEPTH} levels of directories: name the \
+                     directory that has the data"
+                )));
+            }
             [] => return Ok(Input::Data(copy)),
             [only] => only,
             several => {
