@@ -91,7 +91,7 @@ pub(super) async fn check_seal(
         findings.fail(
             "server-supported",
             "OpenBao 2.5.0 cannot migrate: its Raft store is read-only until a server opens it (`cannot write to readonly storage`)",
-            "upgrade to 2.5.1 or later first",
+            "upgrade to a version from 2.5.1 to 2.6 first, not to 2.7 or later: those have no file storage",
         );
     }
     super::seal::check(ctx, status, findings).await

@@ -91,7 +91,7 @@ pub(super) async fn choose_source(
             "the server is configured for pebbledb storage, which OpenBao {version} does not have"
         );
         let hint = format!(
-            "install 2.7 and migrate. Or serve the old data first: configure file storage in {}, restart and unseal",
+            "keep this version, and serve the old data first: configure file storage in {}, restart, unseal, and migrate",
             left.files.display()
         );
         findings.fail(LEFT_BEHIND, why, hint);
