@@ -6,16 +6,22 @@ mod addresses;
 mod app_of_apps;
 #[path = "owners/charts.rs"]
 mod charts;
+#[path = "owners/cluster_shape.rs"]
+mod cluster_shape;
 #[path = "owners/generators.rs"]
 mod generators;
 #[path = "owners/namespaces.rs"]
 mod namespaces;
+#[path = "owners/objects.rs"]
+mod objects;
 #[path = "owners/on_raft.rs"]
 mod on_raft;
 #[path = "owners/readers.rs"]
 mod readers;
 #[path = "owners/tools.rs"]
 mod tools;
+#[path = "owners/unsealers.rs"]
+mod unsealers;
 #[path = "owners/vault.rs"]
 mod vault;
 
@@ -51,6 +57,18 @@ fn assert_result(repository: &Repository, cluster: Option<&str>, words: &[&str])
         Ok(change) => Branch::new(&release, &change, false, None).message + &change.diff,
         Err(why) => format!("refused: {why}"),
     };
+    assert_words(&text, words);
+}
+
+/// Expects words in what a dry run says, which has no hazard.
+#[track_caller]
+fn assert_advice(files: &[(&str, &str)], words: &[&str]) {
+    let said = Repository::of(files).preview(&["--json"], 0, &[]);
+    assert_words(&said, &[words, &["!Do not merge"]].concat());
+}
+
+#[track_caller]
+fn assert_words(text: &str, words: &[&str]) {
     for word in words {
         let is_there = text.contains(word.trim_start_matches('!'));
         assert_ne!(is_there, word.starts_with('!'), "{word:?}: {text}");

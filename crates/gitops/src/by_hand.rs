@@ -7,6 +7,7 @@ use super::find::foreign::BY_HAND;
 use super::find::values::{ConfigOrigin, Values};
 use super::find::variables::with_defaults;
 use super::text::shell::matches;
+use super::text::template::find_condition;
 use super::text::yaml::indent;
 use super::{Change, Error, Part, credentials};
 use baoctl_core::model::quote;
@@ -14,6 +15,9 @@ use baoctl_core::model::quote;
 /// Words of programs that only render a chart: cdk8s, Tanka, Tilt's `helm`, and Pulumi's `Chart`.
 const RENDERS: &str =
     r"\bcdk8s\b|\bhelm\.template\(|k8s_yaml\(\s*helm\(|\bhelm\.?v[34]\.(?:New)?Chart\(";
+
+/// The danger of a change in a template.
+const SHARED: &str = "Each release of this chart gets a change of the template, and each but the migrated one would start an empty server";
 
 /// Returns the refusal of a change. It has a configuration only if that is the release's own.
 pub(super) fn refuse(found: &Values<'_>, change: &Change, parts: &[Part]) -> Error {
@@ -28,7 +32,22 @@ pub(super) fn refuse(found: &Values<'_>, change: &Change, parts: &[Part]) -> Err
         ),
         None => describe_export(found),
     };
-    let mut lines = vec![format!("{}. {way}", found.describe_obstacle())];
+    let obstacle = found.describe_obstacle();
+    let mut lines = match find_chart_of_template(found) {
+        Some(chart) if let Some(condition) = find_switch(found) => vec![format!(
+            "{} installs the chart in a template of the chart {chart}. {SHARED}. The condition at {condition} chooses the storage. \
+             {BY_HAND}. Then, before the template is applied again, switch that condition in the values of this release alone, \
+             and see that its branch gives the values that `baoctl docs gitops` lists under \"Without a record of helm\"",
+            found.installer.place
+        )],
+        Some(chart) => vec![
+            format!("{obstacle}. {way}"),
+            format!(
+                "That template is of the chart {chart}. {SHARED}: if there are several, put the new values under a condition that only this one meets"
+            ),
+        ],
+        None => vec![format!("{obstacle}. {way}")],
+    };
     for part in parts {
         let edits = part.edits.iter().filter(|it| it.file != *file);
         let places = edits
@@ -41,6 +60,34 @@ pub(super) fn refuse(found: &Values<'_>, change: &Change, parts: &[Part]) -> Err
     }
     lines.extend(change.list_tasks());
     Error::Refused(lines.join("\n"))
+}
+
+/// Returns the name of the chart that has the release's installer among its templates.
+fn find_chart_of_template<'a>(found: &'a Values<'_>) -> Option<&'a str> {
+    let templates = found
+        .installer
+        .file
+        .ancestors()
+        .find(|it| it.ends_with("templates"))?;
+    let chart = found
+        .checkout
+        .document(&templates.with_file_name("Chart.yaml"))?;
+    chart.value["name"].as_str()
+}
+
+/// Returns file and line of the condition by which that template chooses between Raft and one server.
+fn find_switch(found: &Values<'_>) -> Option<String> {
+    const MODE: &str = r#"\b(?:ha|raft|standalone):|storage ""#;
+    let mut all = found.installer.locations();
+    let document = all.find(|it| it.has_conditional_mode())?.document;
+    let text = found.checkout.read(&document.file)?;
+    // A condition around the whole object decides whether there is a server.
+    let lines = text.lines().zip(1..).skip(document.first_line - 1);
+    let mut lines = lines.skip_while(|it| !it.0.starts_with("spec:")).peekable();
+    let first = lines.peek()?.1;
+    let rest = lines.map(|it| it.0).join("\n");
+    let before = rest[..find_condition(&rest, MODE)?].matches('\n').count();
+    Some(format!("{}:{}", document.file.display(), first + before))
 }
 
 /// Names the commands that get the values from the release itself.

@@ -29,7 +29,8 @@ use serde_json::Value;
 
 use self::edit::{
     budget, certificate, clients, firewall, first_member, identities, include, indirect, jobs,
-    members, monitoring, network, obstacles, raft, replicas, scripts, vault,
+    leader_label, members, monitoring, network, nodes, obstacles, raft, replicas, scripts,
+    unsealers, vault,
 };
 use self::find::checkout::Checkout;
 use self::find::choice;
@@ -366,6 +367,7 @@ fn list_parts(found: &Values<'_>, plan: &GitPlan) -> Result<Vec<Part>> {
         if found.lacks_members() || !found.is_on_raft() {
             parts.push(members::check(found));
             parts.push(indirect::name_addresses(found));
+            parts.push(nodes::name_small_clusters(found).into_advice());
         }
         parts.push(replicas::end_exemption(checkout, release)?.into_advice());
         parts.push(budget::keep_majority(found)?);
@@ -380,6 +382,10 @@ fn list_parts(found: &Values<'_>, plan: &GitPlan) -> Result<Vec<Part>> {
         parts.push(clients::use_leader(found)?);
         parts.push(identities::name_variables(checkout, &parts[addressing..]));
         parts.push(certificate::add_names(found, &parts[addressing..])?);
+        parts.push(leader_label::check(found));
+        if has_followers {
+            parts.extend(unsealers::name_unsealers(found, &parts));
+        }
         if !found.is_on_raft() {
             parts.push(include::list_advice(found));
         }

@@ -78,18 +78,6 @@ pub fn use_leader(found: &Values<'_>) -> Result<Part> {
     }
     let has_followers = found.release.replicas > 1;
     let unseals = |place: String| format!("{place} {UNSEALS_ONE}");
-    let first = format!("{}-0", found.fullname);
-    // A script may have the release's name in a variable.
-    let name = format!(
-        r"(?:{}|\$[({{]?\w+[}})]?|\}}\}})",
-        regex::escape(&found.fullname)
-    );
-    let names_member = |text: &str, ordinal: &str| matches(&format!("{name}-{ordinal}"), text);
-    // A loop has the number in a variable.
-    let other = r"(?:1\b|\$\{?(?:i|n|idx|index|ordinal)\b)";
-    let names_first = |text: &str| names_member(text, r"0\b") && !names_member(text, other);
-    let unseals_first =
-        |place: &str| format!("{place} unseals {first} alone: repeat its command for each member");
     for document in clients(found) {
         let all = change_hosts(document, found, leader).into_iter();
         let (passed_on, mut edits): (Vec<Edit>, Vec<Edit>) =
@@ -100,9 +88,6 @@ pub fn use_leader(found: &Values<'_>) -> Result<Part> {
             Use::Reads => part.edits.extend(edits),
             Use::Unseals if has_followers && !edits.is_empty() => {
                 part.notes.push(unseals(document.place(0)));
-            }
-            Use::Unseals if has_followers && names_first(&document.text) => {
-                part.notes.push(unseals_first(&document.place(0)));
             }
             _ => {}
         }
@@ -127,11 +112,6 @@ pub fn use_leader(found: &Values<'_>) -> Result<Part> {
         .iter()
         .map(|it| (it.file.clone(), effect.clone()))
         .collect();
-    for file in checkout.other_files_with("operator unseal") {
-        if has_followers && names_first(&checkout.read(&file).unwrap_or_default()) {
-            part.notes.push(unseals_first(&file.to_string_lossy()));
-        }
-    }
     Ok(part)
 }
 

@@ -4,14 +4,14 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::network::Policy;
+use super::network::{Policy, members_of};
 use crate::find::checkout::Checkout;
 use crate::find::document::{Document, split};
 use crate::find::values::Values;
-use crate::text::value::{items_of, texts_of, walk};
+use crate::text::value::{fields_of, items_of, texts_of, walk};
 use crate::text::yaml::{Key, get, indent};
 use crate::{Part, Result};
-use baoctl_platform::chart::policy::{CLUSTERWIDE, DIRECTIONS};
+use baoctl_platform::chart::policy::{CLUSTERWIDE, DIRECTIONS, Members};
 
 /// A rule of the firewall, and what it does without one.
 const RULE: &str = "NetworkRuleConfig";
@@ -69,12 +69,26 @@ pub fn open_firewalls(found: &Values<'_>) -> Result<Part> {
         };
         part.edits.push(document.append(list, &item)?);
     }
-    // Cilium's policies of nodes.
-    for policy in checkout.objects(CLUSTERWIDE).flat_map(Policy::all) {
+    // Cilium's policies of nodes. They add up.
+    let of_nodes = checkout.objects(CLUSTERWIDE).flat_map(Policy::all);
+    let of_nodes: Vec<Policy<'_>> = of_nodes
+        .filter(|it| it.value["spec"]["nodeSelector"].is_object())
+        .collect();
+    let members = members_of(found);
+    for policy in &of_nodes {
         let spec = &policy.value["spec"];
-        let is_closed = spec["ingress"].as_array().is_some_and(|it| !it.is_empty())
-            && !spec["ingress"].to_string().contains(&format!("\"{raft}\""));
-        if spec["nodeSelector"].is_object() && is_closed {
+        let opens_it = |other: &Policy<'_>| {
+            let selector = &other.value["spec"]["nodeSelector"];
+            let is_for_all =
+                fields_of(selector).all(|it| fields_of(it.1).count() + items_of(it.1).count() == 0);
+            let mut rules = items_of(&other.value["spec"]["ingress"]);
+            other.document.directory() == policy.document.directory()
+                && (is_for_all || *selector == spec["nodeSelector"])
+                && rules.any(|it| admits_nodes(it, &members, raft))
+        };
+        let restricts =
+            spec["ingress"].get(0).is_some() && spec["enableDefaultDeny"]["ingress"] != false;
+        if restricts && !of_nodes.iter().any(opens_it) {
             let name = &found.fullname;
             let rule = format!(
                 "# Raft of {name}.\n- fromEntities:\n    - remote-node\n  toPorts:\n    - ports:\n        - port: \"{raft}\"\n          \
@@ -84,6 +98,17 @@ pub fn open_firewalls(found: &Values<'_>) -> Result<Part> {
         }
     }
     Ok(part)
+}
+
+/// True if a rule of Cilium lets other nodes reach a port. Without `toPorts` it is for all ports.
+fn admits_nodes(rule: &Value, members: &Members, port: u16) -> bool {
+    let mut entities = texts_of(&rule["fromEntities"]);
+    let names_nodes = entities.any(|it| ["all", "cluster", "remote-node"].contains(&it));
+    if rule["toPorts"].get(0).is_none() {
+        return names_nodes;
+    }
+    let mut ports = items_of(&rule["toPorts"]).flat_map(|it| items_of(&it["ports"]));
+    (names_nodes || rule["fromEntities"].is_null()) && ports.any(|it| members.has_port(it, port))
 }
 
 /// Finds the firewalls that block by default.

@@ -40,6 +40,7 @@ pub fn check(found: &Values<'_>) -> Part {
     notes.extend(volumes.into_iter().flatten().chain(check_trust(found)));
     notes.extend(check_claims(found));
     notes.extend(check_node_id(found));
+    notes.extend(check_listener(found));
     if lacks_peers(found) && !gets_peers(found) {
         let place = found.place_of(&keys(RAFT_CONFIG));
         notes.push(format!("{place}: new members join only if the Raft stanza has a `retry_join` for each member. Add them"));
@@ -56,6 +57,19 @@ pub fn check(found: &Values<'_>) -> Part {
         ));
     }
     Part::default().with_notes(notes)
+}
+
+/// Names a configuration whose API no other member reaches.
+fn check_listener(found: &Values<'_>) -> Option<String> {
+    // Without any address, its listener is probably in another file.
+    let has_address = matches(r"(?s)listener.*\baddress\b", &found.config_text);
+    (has_address && !found.config.is_reachable).then(|| {
+        format!(
+            "{}: the members cannot join each other, because each listener is on the loopback, on a socket, or only for \
+             metrics. Add one with `address = \"[::]:8200\"`, and apply that before the migration",
+            found.place_of_stanza("listener")
+        )
+    })
 }
 
 /// Names an id of a member on Raft that the new ones would get too.

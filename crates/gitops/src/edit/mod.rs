@@ -9,6 +9,9 @@
 //! | `obstacles` | nothing: it refuses or names values that suit a single server only |
 //! | `vault` | nothing: it refuses a release of HashiCorp Vault |
 //! | `scripts`, `hook`, `background` | unseal hooks, which retry |
+//! | `unsealers` | nothing: it names scripts and objects that unseal one member |
+//! | `nodes` | nothing: it names a cluster with fewer nodes than members |
+//! | `leader_label` | nothing: it names a version whose leader no Service selects |
 //! | `replicas` | the number of replicas, and a policy that exempts single ones |
 //! | `budget` | a disruption budget of the repository's own |
 //! | `outdated` | nothing: it names comments that become untrue |
@@ -34,10 +37,12 @@ pub mod identities;
 pub mod include;
 pub mod indirect;
 pub mod jobs;
+pub mod leader_label;
 pub mod members;
 pub mod monitoring;
 pub mod network;
 pub mod new_seal;
+pub mod nodes;
 pub mod obstacles;
 pub mod outdated;
 pub mod raft;
@@ -46,4 +51,5 @@ pub mod replicas;
 pub mod routes;
 pub mod scripts;
 pub mod settings;
+pub mod unsealers;
 pub mod vault;

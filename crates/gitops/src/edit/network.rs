@@ -22,7 +22,7 @@ const OWN_RULE: &str = "# Between the members of";
 
 /// A policy, or one of those that an object has in `specs`.
 pub struct Policy<'a> {
-    document: &'a Document,
+    pub document: &'a Document,
     /// The path of its specification.
     path: Vec<Key<'static>>,
     /// The object with this specification alone.

@@ -89,13 +89,16 @@ fn check_volume(found: &Values<'_>) -> Result<()> {
     )))
 }
 
+/// True if each member needs a node of its own, as by the chart's default.
+pub fn are_apart(found: &Values<'_>) -> bool {
+    let affinity = &found.server()["affinity"];
+    affinity.is_null() || matches(r"(?s)podAntiAffinity.*required", &affinity.to_string())
+}
+
 /// Names a selector of one node, unless the members may share it.
 fn note_on_node(found: &Values<'_>) -> Option<String> {
     let text = |key: &str| found.server()[key].to_string();
-    let affinity = &found.server()["affinity"];
-    let are_apart =
-        affinity.is_null() || matches(r"(?s)podAntiAffinity.*required", &text("affinity"));
-    if are_apart && text("nodeSelector").contains(HOSTNAME) {
+    if are_apart(found) && text("nodeSelector").contains(HOSTNAME) {
         return Some(format!(
             "{}: server.nodeSelector binds all {} members to one node, and they must be on different ones: the others would never \
              start. Remove `{HOSTNAME}` there, or keep one member with --voters 1",

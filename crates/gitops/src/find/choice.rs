@@ -249,7 +249,7 @@ fn find_own<'a>(
     Ok(or_call(own))
 }
 
-fn is_for_development(installer: &Installer<'_>) -> bool {
+pub(super) fn is_for_development(installer: &Installer<'_>) -> bool {
     is_on(&installer.merge([].iter())["server"]["dev"]["enabled"])
 }
 
@@ -282,13 +282,13 @@ pub fn find_in<'a>(
 }
 
 /// True for a file of a chart's tests. A directory `test` alone may be that of a cluster.
-fn is_of_tests(file: &Path) -> bool {
+pub(super) fn is_of_tests(file: &Path) -> bool {
     const TESTS: &str = r"(^|/)tests?/(unit|acceptance|fixtures)/";
     matches(TESTS, &file.to_string_lossy())
 }
 
 /// False for values that install the injector alone.
-fn makes_server(values: &Value) -> bool {
+pub(super) fn makes_server(values: &Value) -> bool {
     let is_off = |value: &Value| value == false || value == "false";
     let server = &values["server"];
     let keys = ["externalBaoAddr", "externalVaultAddr"];

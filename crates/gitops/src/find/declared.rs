@@ -23,31 +23,36 @@ use baoctl_platform::chart::owners::is_in_cluster;
 
 /// Finds the installers of servers in all documents.
 pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
-    let mut found = Vec::new();
-    for document in checkout.documents.iter().chain(&checkout.templates) {
-        let of = Declaration { checkout, document };
-        match document.kind() {
-            "HelmRelease" => found.extend(of.helm_release()),
-            "Application" | "ApplicationSet" => {
-                let elements = list_elements(checkout, document);
-                found.extend(
-                    list_sources(document)
-                        .iter()
-                        .flat_map(|it| of.generated(it, &elements)),
-                );
-            }
-            "HelmChart" => found.extend(of.helm_chart()),
-            "" if document.file.ends_with("Chart.yaml") => found.extend(of.chart()),
-            "" if fleet::is_bundle(document) => found.extend(fleet::read(checkout, document)),
-            _ => {
-                found.extend(of.items("helmCharts").filter_map(|it| of.kustomize(&it)));
-                found.extend(of.items("releases").filter_map(|it| of.helmfile(&it)));
-            }
-        }
-    }
+    let documents = checkout.documents.iter().chain(&checkout.templates);
+    let mut found: Vec<_> = documents.flat_map(|it| find_in(checkout, it)).collect();
     for document in checkout.documents.iter().filter(|it| it.value.is_null()) {
         if found.iter().all(|it| it.file != document.file) {
             found.extend(Declaration { checkout, document }.unreadable());
+        }
+    }
+    found
+}
+
+/// Finds the installers of servers in one document.
+pub fn find_in<'a>(checkout: &'a Checkout, document: &'a Document) -> Vec<Installer<'a>> {
+    let mut found = Vec::new();
+    let of = Declaration { checkout, document };
+    match document.kind() {
+        "HelmRelease" => found.extend(of.helm_release()),
+        "Application" | "ApplicationSet" => {
+            let elements = list_elements(checkout, document);
+            found.extend(
+                list_sources(document)
+                    .iter()
+                    .flat_map(|it| of.generated(it, &elements)),
+            );
+        }
+        "HelmChart" => found.extend(of.helm_chart()),
+        "" if document.file.ends_with("Chart.yaml") => found.extend(of.chart()),
+        "" if fleet::is_bundle(document) => found.extend(fleet::read(checkout, document)),
+        _ => {
+            found.extend(of.items("helmCharts").filter_map(|it| of.kustomize(&it)));
+            found.extend(of.items("releases").filter_map(|it| of.helmfile(&it)));
         }
     }
     found

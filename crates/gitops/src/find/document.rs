@@ -22,7 +22,7 @@ pub struct Document {
     pub file: PathBuf,
     /// Its first byte in the file, and its first line.
     start: usize,
-    first_line: usize,
+    pub first_line: usize,
     /// Its text.
     pub text: String,
     /// Its contents. Variables of Flux have their values, as far as the repository says them. It is

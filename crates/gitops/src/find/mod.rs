@@ -19,6 +19,7 @@ pub mod live;
 mod load;
 pub mod location;
 pub mod namespaces;
+mod neighbours;
 pub mod programs;
 pub mod readers;
 pub mod scripted;

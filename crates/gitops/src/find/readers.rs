@@ -1,5 +1,6 @@
 //! The clusters and environments that read a file, as far as the repository shows them.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -13,6 +14,7 @@ use super::cluster::find_environment;
 use super::document::Document;
 use super::generators::name_generated;
 use super::installer::Installer;
+use super::neighbours::{Neighbour, list_neighbours, name_near};
 use super::values::Values;
 use crate::{Release, Result};
 use baoctl_platform::chart::change::find_config;
@@ -71,6 +73,8 @@ pub struct Readers<'a> {
     found: &'a Values<'a>,
     pub(super) appliers: Appliers<'a>,
     installers: Vec<Installer<'a>>,
+    whole: &'a Checkout,
+    neighbours: OnceCell<Vec<Neighbour>>,
 }
 
 /// Reads the files of all clusters; `None` if the checkout of the values has them.
@@ -93,6 +97,8 @@ impl<'a> Readers<'a> {
             found,
             appliers: map_appliers(checkout),
             installers: list_installers(checkout, found.release),
+            whole: checkout,
+            neighbours: OnceCell::new(),
         }
     }
 
@@ -158,6 +164,16 @@ impl<'a> Readers<'a> {
             _ if others.is_empty() => installer.environments.clone(),
             names => (!names.is_empty()).then(|| format!("the environments of {names}")),
         }
+    }
+
+    /// Names the servers of other clusters that may have a file's client too.
+    pub fn name_neighbours(&self, file: &Path) -> Option<String> {
+        let (found, whole) = (self.found, self.whole);
+        (file != found.location.document.file).then_some(())?;
+        let all = self
+            .neighbours
+            .get_or_init(|| list_neighbours(found, whole));
+        name_near(found, whole, all, &self.appliers, file)
     }
 
     /// Lists the readers of the release's values: those of each installer that takes them.

@@ -1,5 +1,7 @@
 //! Reads the resources `helm_release` of Terraform and `OpenTofu`. It edits nothing.
 
+mod objects;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -49,7 +51,7 @@ pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
     if !checkout.tracked().any(is_terraform) {
         return found;
     }
-    let files = checkout.files_matching("helm_release");
+    let files = checkout.files_matching(&format!("helm_release|{}", objects::RESOURCES));
     let files = files.iter().filter(|it| is_terraform(it));
     for directory in files.map(|it| it.parent()).unique() {
         let own = checkout
@@ -63,9 +65,13 @@ pub fn find_all(checkout: &Checkout) -> Vec<Installer<'_>> {
                 source,
                 depth: 0,
             };
-            let all = source.body.get_blocks("resource");
-            let all = all.filter(|it| it.has_labels(&["helm_release"]));
-            found.extend(all.filter_map(|it| scope.read_release(it)));
+            for resource in source.body.get_blocks("resource") {
+                if resource.has_labels(&["helm_release"]) {
+                    found.extend(scope.read_release(resource));
+                } else {
+                    found.extend(scope.read_object(resource));
+                }
+            }
         }
     }
     found

@@ -102,8 +102,9 @@ impl Comparison {
                 (_, Some(names)) => format!("is for {names} too, which"),
                 (Some((names, true)), _) => format!("is for {names} too, which"),
                 (Some((names, false)), _) => format!("is for {names}. Each but the migrated one"),
-                _ if let Some(names) =
-                    others(&Option::is_none).or_else(|| readers.name_possible(file)) =>
+                _ if let Some(names) = others(&Option::is_none)
+                    .or_else(|| readers.name_possible(file))
+                    .or_else(|| readers.name_neighbours(file)) =>
                 {
                     format!("may be for {names} too, which")
                 }

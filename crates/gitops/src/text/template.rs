@@ -10,6 +10,9 @@ use super::shell::{compile, find_match, matches};
 pub const COMPUTED: &str = "${_}";
 /// An action of a template.
 pub const ACTION: &str = r"(?s)\{\{.*?\}\}|\{%.*?%\}|\{#.*?#\}|%\{[~ ]*(?:if|else|end|for).*?\}";
+/// The first words of actions that open a block, and of those that close one.
+const OPENING: [&str; 5] = ["if", "range", "with", "for", "define"];
+const CLOSING: [&str; 4] = ["end", "endif", "endfor", "endwith"];
 /// The most branches of one condition that are tried.
 const BRANCHES: usize = 5;
 
@@ -20,6 +23,29 @@ pub fn list_variants(text: &str) -> Vec<String> {
     let choices = (0..BRANCHES).cartesian_product(0..3).map(Some);
     let all = [None].into_iter().chain(choices);
     all.map(|it| mask(text, it)).unique().collect()
+}
+
+/// Returns the first byte of the innermost block around the first match of a pattern that is in one.
+pub fn find_condition(text: &str, pattern: &str) -> Option<usize> {
+    let (mut from, mut open) = (0, Vec::new());
+    for action in compile(ACTION)?.find_iter(text) {
+        if !open.is_empty() && matches(pattern, &text[from..action.start()]) {
+            return open.pop();
+        }
+        from = action.end();
+        match split_action(action.as_str()).0 {
+            keyword if OPENING.contains(&keyword) => open.push(action.start()),
+            keyword if CLOSING.contains(&keyword) => drop(open.pop()),
+            _ => {}
+        }
+    }
+    None
+}
+
+/// Returns the first word of an action, and its code from there on.
+fn split_action(action: &str) -> (&str, &str) {
+    let code = action[2..].trim_start_matches(['-', '+', '~', ' ', '\n']);
+    (find_match(r"^\w+", code).unwrap_or_default(), code)
 }
 
 /// Masks the actions. `choice` has the branch to take of outer conditions, and of inner ones.
@@ -41,12 +67,12 @@ fn mask(text: &str, choice: Option<(usize, usize)>) -> String {
         };
         from = action.end();
         let action = action.as_str();
-        let code = action[2..].trim_start_matches(['-', '+', '~', ' ', '\n']);
-        match find_match(r"^\w+", code).unwrap_or_default() {
+        let (keyword, code) = split_action(action);
+        match keyword {
             _ if action.starts_with("{#") => {}
-            "if" | "range" | "with" | "for" | "define" => open.push(0),
+            _ if OPENING.contains(&keyword) => open.push(0),
             "else" | "elif" => open.last_mut().into_iter().for_each(|it| *it += 1),
-            "end" | "endif" | "endfor" | "endwith" => drop(open.pop()),
+            _ if CLOSING.contains(&keyword) => drop(open.pop()),
             _ if !is_taken || matches(r"^(?:/\*|\$\w+\s*:?=|set\b|(?:end)?raw\b)", code) => {}
             _ => write_mark(&mut masked, code),
         }

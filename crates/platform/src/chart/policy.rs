@@ -185,7 +185,7 @@ impl Members {
     }
 
     /// True if a port of a rule is this one, or a range with it.
-    fn has_port(&self, of_rule: &Value, port: u16) -> bool {
+    pub fn has_port(&self, of_rule: &Value, port: u16) -> bool {
         let is_tcp = of_rule["protocol"].as_str().unwrap_or("TCP");
         if !["TCP", "ANY", ""].contains(&is_tcp) {
             return false;
