@@ -40,6 +40,9 @@ _baoctl() {
             baoctl,history)
                 cmd="baoctl__subcmd__history"
                 ;;
+            baoctl,install)
+                cmd="baoctl__subcmd__install"
+                ;;
             baoctl,join)
                 cmd="baoctl__subcmd__join"
                 ;;
@@ -126,6 +129,9 @@ _baoctl() {
                 ;;
             baoctl__subcmd__help,history)
                 cmd="baoctl__subcmd__help__subcmd__history"
+                ;;
+            baoctl__subcmd__help,install)
+                cmd="baoctl__subcmd__help__subcmd__install"
                 ;;
             baoctl__subcmd__help,join)
                 cmd="baoctl__subcmd__help__subcmd__join"
@@ -299,7 +305,7 @@ _baoctl() {
 
     case "${cmd}" in
         baoctl)
-            opts="-h -V --help --version check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help"
+            opts="-h -V --help --version check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 1 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -313,7 +319,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__attach)
-            opts="-n -q -v -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --keys-file --keys-command --keys-fd --ask-keys --json --quiet --verbose --help"
+            opts="-n -q -v -h --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --keys-file --keys-command --keys-fd --ask-keys --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -328,6 +334,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -403,7 +413,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__backup)
-            opts="-y -n -q -v -h --keep --schedule --s3 --s3-host --s3-secret --fetch --dry-run --yes --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --cluster-dir --keys-file --keys-command --keys-fd --ask-keys --json --quiet --verbose --repo --help"
+            opts="-y -n -q -v -h --keep --schedule --s3 --s3-host --s3-secret --fetch --dry-run --yes --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --cluster-dir --keys-file --keys-command --keys-fd --ask-keys --json --quiet --verbose --repo --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -442,6 +452,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -525,7 +539,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__check)
-            opts="-n -q -v -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --source --vault --skip-entries --from-snapshot --cluster-id --cluster-dir --keys-file --keys-command --keys-fd --ask-keys --json --quiet --verbose --repo --help"
+            opts="-n -q -v -h --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --source --vault --skip-entries --from-snapshot --cluster-id --cluster-dir --keys-file --keys-command --keys-fd --ask-keys --json --quiet --verbose --repo --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -540,6 +554,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -651,7 +669,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__cleanup)
-            opts="-n -y -q -v -h --all --no-snapshot --dry-run --grace --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --from-cluster --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --all --no-snapshot --dry-run --grace --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --from-cluster --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -670,6 +688,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -763,7 +785,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__docs)
-            opts="-h --help whole-way terminal platforms rehearse kubernetes hosts auto-unseal vault other-storages gitops other-tools guard rescue damaged-data moved-by-hand when-it-stops roll-back roll-back-by-hand several-runs clean-up consistent-reads health backups monitoring alerts repair recover-a-host scale migrate-seal rotate-keys upgrade restart restore read-a-snapshot reseed runbooks runbook-format glossary keys checks exit-codes events files limits compatibility guarantees performance traps policy rbac guard-policy"
+            opts="-h --help whole-way terminal platforms rehearse kubernetes hosts containers auto-unseal vault other-storages gitops other-tools guard rescue damaged-data moved-by-hand when-it-stops roll-back roll-back-by-hand several-runs clean-up consistent-reads health backups monitoring alerts repair recover-a-host scale migrate-seal rotate-keys upgrade restart restore read-a-snapshot reseed runbooks runbook-format glossary keys checks exit-codes events files limits compatibility guarantees performance traps policy rbac guard-policy"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -777,7 +799,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__help)
-            opts="check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help"
+            opts="check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -889,6 +911,20 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__help__subcmd__history)
+            opts=""
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
+        baoctl__subcmd__help__subcmd__install)
             opts=""
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
@@ -1337,7 +1373,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__history)
-            opts="-n -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --keys-file --keys-command --keys-fd --ask-keys --json --help"
+            opts="-n -h --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --keys-file --keys-command --keys-fd --ask-keys --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1352,6 +1388,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1426,8 +1466,22 @@ _baoctl() {
             COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
             return 0
             ;;
+        baoctl__subcmd__install)
+            opts="-h --help"
+            if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
+                COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+                return 0
+            fi
+            case "${prev}" in
+                *)
+                    COMPREPLY=()
+                    ;;
+            esac
+            COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
+            return 0
+            ;;
         baoctl__subcmd__join)
-            opts="-n -y -q -v -h --certificate --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --certificate --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1446,6 +1500,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1549,7 +1607,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__land)
-            opts="-n -y -q -v -h --repo --cluster-dir --voters --render-chart --network-only --dry-run --push --pull-request --watch --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --from-cluster --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --repo --cluster-dir --voters --render-chart --network-only --dry-run --push --pull-request --watch --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --from-cluster --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1584,6 +1642,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1681,7 +1743,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__migrate__subcmd__raft)
-            opts="-n -y -q -v -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --accept-single-backup --lose-writes-of --source --take-services --repo --cluster-dir --help"
+            opts="-n -y -q -v -h --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --accept-single-backup --lose-writes-of --source --take-services --repo --cluster-dir --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1696,6 +1758,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1815,7 +1881,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__migrate__subcmd__seal)
-            opts="-n -y -q -v -h --seal --seal-secret --seal-stanza --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
+            opts="-n -y -q -v -h --seal --seal-secret --seal-stanza --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1842,6 +1908,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -1953,7 +2023,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__migrate__subcmd__vault)
-            opts="-n -y -q -v -h --vault --take-services --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --vault --take-services --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1972,6 +2042,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -2165,7 +2239,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__repair)
-            opts="-n -y -q -v -h --certificate --gone --from-backup --lose-writes --lose-entries --token-out --only-unseal --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --certificate --gone --from-backup --lose-writes --lose-entries --token-out --only-unseal --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2196,6 +2270,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -2299,7 +2377,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__report)
-            opts="-n -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --keys-file --keys-command --keys-fd --ask-keys --json --help"
+            opts="-n -h --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --keys-file --keys-command --keys-fd --ask-keys --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2314,6 +2392,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -2389,7 +2471,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__reseed)
-            opts="-n -y -q -v -h --lose-data --sops-file --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --lose-data --sops-file --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2408,6 +2490,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -2511,7 +2597,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__restart)
-            opts="-n -y -q -v -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2526,6 +2612,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -2629,7 +2719,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__restore)
-            opts="-n -y -q -v -h --from-directory --cluster-id --overwrite --gone --follow --certificate --lose-entries --lose-writes --token-out --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --from-directory --cluster-id --overwrite --gone --follow --certificate --lose-entries --lose-writes --token-out --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2668,6 +2758,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -2771,7 +2865,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__resume)
-            opts="-n -y -q -v -h --accept-changed-runbook --accept-single-backup --from --until --max-outage --no-rollback --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --from-cluster --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --from-snapshot --lose-data --sops-file --no-sops-file --help"
+            opts="-n -y -q -v -h --accept-changed-runbook --accept-single-backup --from --until --max-outage --no-rollback --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --from-cluster --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --from-snapshot --lose-data --sops-file --no-sops-file --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2798,6 +2892,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -2885,7 +2983,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__rollback)
-            opts="-n -y -q -v -h --dry-run --keep-writes --seal-key-file --export --lose-writes --repo --cluster-dir --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --from-cluster --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --dry-run --keep-writes --seal-key-file --export --lose-writes --repo --cluster-dir --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --from-cluster --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2916,6 +3014,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -2995,7 +3097,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__rotate__subcmd__keys)
-            opts="-n -y -q -v -h --key-shares --shares --key-threshold --threshold --out --encrypt-to --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
+            opts="-n -y -q -v -h --key-shares --shares --key-threshold --threshold --out --encrypt-to --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3034,6 +3136,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -3299,7 +3405,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__scale)
-            opts="-n -y -q -v -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
+            opts="-n -y -q -v -h --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3314,6 +3420,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -3731,7 +3841,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__status)
-            opts="-n -h --run --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --keys-file --keys-command --keys-fd --ask-keys --json --help"
+            opts="-n -h --run --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --keys-file --keys-command --keys-fd --ask-keys --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3750,6 +3860,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -3825,7 +3939,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__upgrade)
-            opts="-n -y -q -v -h --to --image --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
+            opts="-n -y -q -v -h --to --image --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3848,6 +3962,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -3959,7 +4077,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__watch)
-            opts="-n -h --platform --unit --container --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --keys-file --keys-command --keys-fd --ask-keys --every --max-outage --runbook --json --help"
+            opts="-n -h --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --keys-file --keys-command --keys-fd --ask-keys --every --max-outage --runbook --json --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3974,6 +4092,10 @@ _baoctl() {
                     return 0
                     ;;
                 --container)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --config)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;

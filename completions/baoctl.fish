@@ -54,12 +54,14 @@ complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "runbook" -d 'List, pr
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "docs" -d 'Print a guide, the token\'s policy or the Kubernetes Role'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "man" -d 'Print the manual page, or write one page per command'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "completions" -d 'Print the completion script of a shell'
+complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "install" -d 'Copy this program into a directory'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -104,6 +106,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand watch" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -134,6 +137,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -188,6 +192,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -235,6 +240,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -286,6 +292,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -335,6 +342,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -382,6 +390,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand status" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -409,6 +418,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -441,6 +451,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -484,6 +495,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -519,6 +531,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand history" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand history" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -546,6 +559,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand report" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -578,6 +592,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand land" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -615,6 +630,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand cleanup" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -650,6 +666,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -700,6 +717,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -751,6 +769,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -800,6 +819,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -847,6 +867,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -896,6 +917,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -987,6 +1009,7 @@ host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l unit -d 'Systemd unit that runs the server' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l context -d 'Context of the kubeconfig' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
@@ -1094,35 +1117,37 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand docs" -s h -l help -d 'Pri
 complete -c baoctl -n "__fish_baoctl_using_subcommand man" -l out -d 'Write the pages to this directory' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand man" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand completions" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "check" -d 'Run the preflight checks, or check the health of a cluster on Raft'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "watch" -d 'Estimate the outage on the live data, and change nothing'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "migrate-raft" -d 'Move a server from file storage to a Raft cluster'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "migrate-vault" -d 'Move a HashiCorp Vault to an empty release of OpenBao beside it'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "join" -d 'Make the server of this machine a member of a cluster on other machines'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "restore" -d 'Restore a Raft snapshot or a data directory'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "reseed" -d 'Replace a server with an empty Raft cluster that has new keys'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "status" -d 'Show the migration\'s progress and each server\'s state'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "attach" -d 'Show the run that another terminal started, and answer its questions'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "resume" -d 'Continue a run that failed or was stopped'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "rollback" -d 'Undo the newest run: return to the old storage, members, seal or version'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "history" -d 'List the runs of a server, and what each can still undo'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "report" -d 'Print the report of a run as Markdown'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "land" -d 'Write the change of the last run to Git, then let Flux or Argo CD manage the release again'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "cleanup" -d 'Remove the old data and everything else that an ended run left behind'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "scale" -d 'Add members to a release on Raft, up to three or five voters'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "migrate-seal" -d 'Give a cluster on Raft another seal: auto-unseal, or back to unseal shares'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "rotate-keys" -d 'Replace the unseal or recovery keys of a cluster on Raft by new shares'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "upgrade" -d 'Upgrade a cluster on Raft, one member at a time'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "restart" -d 'Restart a cluster on Raft, one member at a time'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "repair" -d 'Repair a broken member or a lost quorum'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "rehearse" -d 'Carry out a whole migration on local servers'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "backup" -d 'Save and verify a snapshot of a cluster on Raft, now or on a schedule'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "snapshot" -d 'Inspect, verify, convert and compare Raft snapshots, and read their secrets'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "runbook" -d 'List, print and validate runbooks'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "docs" -d 'Print a guide, the token\'s policy or the Kubernetes Role'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "man" -d 'Print the manual page, or write one page per command'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "completions" -d 'Print the completion script of a shell'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
+complete -c baoctl -n "__fish_baoctl_using_subcommand install" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "check" -d 'Run the preflight checks, or check the health of a cluster on Raft'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "watch" -d 'Estimate the outage on the live data, and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "migrate-raft" -d 'Move a server from file storage to a Raft cluster'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "migrate-vault" -d 'Move a HashiCorp Vault to an empty release of OpenBao beside it'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "join" -d 'Make the server of this machine a member of a cluster on other machines'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "restore" -d 'Restore a Raft snapshot or a data directory'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "reseed" -d 'Replace a server with an empty Raft cluster that has new keys'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "status" -d 'Show the migration\'s progress and each server\'s state'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "attach" -d 'Show the run that another terminal started, and answer its questions'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "resume" -d 'Continue a run that failed or was stopped'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "rollback" -d 'Undo the newest run: return to the old storage, members, seal or version'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "history" -d 'List the runs of a server, and what each can still undo'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "report" -d 'Print the report of a run as Markdown'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "land" -d 'Write the change of the last run to Git, then let Flux or Argo CD manage the release again'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "cleanup" -d 'Remove the old data and everything else that an ended run left behind'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "scale" -d 'Add members to a release on Raft, up to three or five voters'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "migrate-seal" -d 'Give a cluster on Raft another seal: auto-unseal, or back to unseal shares'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "rotate-keys" -d 'Replace the unseal or recovery keys of a cluster on Raft by new shares'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "upgrade" -d 'Upgrade a cluster on Raft, one member at a time'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "restart" -d 'Restart a cluster on Raft, one member at a time'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "repair" -d 'Repair a broken member or a lost quorum'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "rehearse" -d 'Carry out a whole migration on local servers'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "backup" -d 'Save and verify a snapshot of a cluster on Raft, now or on a schedule'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "snapshot" -d 'Inspect, verify, convert and compare Raft snapshots, and read their secrets'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "runbook" -d 'List, print and validate runbooks'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "docs" -d 'Print a guide, the token\'s policy or the Kubernetes Role'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "man" -d 'Print the manual page, or write one page per command'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "completions" -d 'Print the completion script of a shell'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "install" -d 'Copy this program into a directory'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "inspect" -d 'Verify a snapshot and show what it contains'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "verify" -d 'Verify checksums, sizes, order and end of a snapshot'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "convert" -d 'Convert the data directory of a sealed or stopped server to a snapshot'
