@@ -75,7 +75,9 @@ impl RunSession {
 
     /// Adds `repair` to the next commands of a run that has failed on a broken cluster.
     pub(super) async fn offer_repair(&self, ctx: &Context, failure: &mut Failure) {
-        let Some(state) = self.state() else { return };
+        let Some(state) = self.state().filter(|_| !ctx.is_offline()) else {
+            return;
+        };
         let chain = Chain::read(
             self.target.platform.run_dir(),
             &self.chain.journal,

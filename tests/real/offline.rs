@@ -21,6 +21,7 @@ const NEW: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/.cache/bao/2.7.2/bao");
 const SERVER: &str = "openbao-0";
 const MIGRATE: [&str; 2] = ["migrate-raft", "--yes"];
 const NOTHING: &str = "is on Raft already: nothing to move";
+const STARTS_EMPTY: &str = "on Raft the server would start empty";
 const SEAL_KEY: &str = "Q0FOQVJZLWNhbmFyeS1DQU5BUlktY2FuYXJ5LTEyMzQ=";
 
 /// The configuration and the data of a server with sample data.
@@ -360,10 +361,7 @@ fn variable_is_changed_by_hand_and_its_seal_key_stays_off_the_volume() {
     drop(volume.serve(NEW, "raft"));
 
     let output = volume.run(&["rollback", "--yes", "--lose-writes"]);
-    let words = [
-        "+storage \"file\"",
-        "write the old storage stanza into BAO_LOCAL_CONFIG",
-    ];
+    let words = ["+storage \"file\"", STARTS_EMPTY];
     output.expect_code(0).expect_words(&words);
     fs::write(volume.config(), old).unwrap();
     volume.serve(OLD, "file");
@@ -441,7 +439,9 @@ fn configuration_that_is_on_raft_already_gets_the_data() {
     drop(empty);
     volume.run(&MIGRATE).expect_code(0);
     assert_eq!(volume.read_config(), config);
-    volume.serve(NEW, "raft");
+    drop(volume.serve(NEW, "raft"));
+    let output = volume.run(&["rollback", "--yes", "--lose-writes"]);
+    output.expect_code(0).expect_words(&[STARTS_EMPTY]);
 }
 
 #[test]

@@ -258,12 +258,6 @@ impl Action for SwitchToRaft {
         let meter = ctx.meter.as_ref();
         ctx.platform.switch_back(&before, meter, &armed).await?;
         opened?;
-        if before.is_manual() && ctx.platform.release().await?.storage == StorageKind::Raft {
-            let file = before.changed_file().unwrap_or_default();
-            return Ok(Remark::task(format!(
-                "write the old storage stanza into {file} again: on Raft the server would start empty"
-            )));
-        }
         let revision = before.revision;
         Ok(match task {
             Some(task) => Remark::task(task),

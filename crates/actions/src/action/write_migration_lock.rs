@@ -84,6 +84,12 @@ impl Action for WriteMigrationLock {
             return Ok(format!("{KEY} is not in the storage").into());
         }
         remove_own_lock(ctx, &armed).await?;
+        // The operator has switched it, before the run or after it.
+        if ctx.is_offline() && ctx.platform.release().await?.storage == StorageKind::Raft {
+            return Ok(Remark::task(
+                "write `storage \"file\"` into the configuration again: on Raft the server would start empty",
+            ));
+        }
         Ok(format!("{KEY} is not in the data directory").into())
     }
 }

@@ -156,6 +156,7 @@ fn is_offline(state: &State) -> bool {
 fn describe_offline_run(run: &Progress<'_>) -> &'static str {
     match run.state.phase() {
         Phase::RolledBack => BACK_IN_FILES,
+        Phase::Serving if run.state.is_cleaning_up() => "the data is on Raft",
         Phase::Serving => "the data is on Raft, and the old files are unchanged",
         _ if run.state.count_intents("write-migration-lock") > 0 => {
             "the old files are unchanged, but may be in file-aside: start no server until this run has ended"

@@ -49,7 +49,7 @@ pub async fn find_nothing_to_move(ctx: &Context, is_on_raft: bool) -> Result<Opt
     } else {
         bail!(
             "{shown} has no data of file storage. Mount the server's own volume there: a new container gets a new, \
-             empty one in place of an anonymous volume"
+             empty one in place of an anonymous volume. For a relative path, start in the server's directory"
         )
     }
 }

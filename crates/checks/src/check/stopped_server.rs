@@ -205,6 +205,9 @@ async fn check_downgrade(
             why,
             "add --runbook migrate-raft-direct, which can",
         );
+    } else if ctx.is_offline() {
+        let hint = "repeat the command in the image of the newest OpenBao 2.6, and let the server run on that";
+        findings.fail("server-version", why, hint);
     } else {
         let hint = "return to the newest OpenBao 2.6 on file storage, restart the servers, and repeat the command: \
                     `baoctl docs rescue`";

@@ -5,6 +5,8 @@
 mod switch;
 
 use std::fs::{File, TryLockError};
+use std::io::ErrorKind;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use async_trait::async_trait;
@@ -16,7 +18,7 @@ use super::process::{ServerProcess, ServerSetup};
 use crate::local::{Machine, Service, find_named_bao};
 use baoctl_core::files::file_error;
 use baoctl_core::model::{StorageKind, quote};
-use baoctl_platform::{Instance, Result, ensure, refused};
+use baoctl_platform::{Instance, Result, bail, ensure, refused};
 
 /// The name of the server, and its id on Raft. Each container has another host name.
 pub(super) const NAME: &str = "openbao";
@@ -96,6 +98,7 @@ impl HostPlatform {
             Runner::Offline(OfflineServer(config.to_vec())).describe(Path::new(""))?;
         let on_volume = installation.locate_work_on_volume()?;
         let work_dir = work_dir.map_or(on_volume, |it| installation.resolve(it));
+        check_is_own(&work_dir)?;
         Ok(Self::new(installation, work_dir))
     }
 
@@ -115,6 +118,25 @@ impl HostPlatform {
         );
         Ok(())
     }
+}
+
+/// Refuses the files of runs that another user has made, usually root.
+fn check_is_own(work_dir: &Path) -> Result<()> {
+    let is_closed = work_dir
+        .read_dir()
+        .is_err_and(|it| it.kind() == ErrorKind::PermissionDenied);
+    if let Some(found) = work_dir.metadata().ok().filter(|_| is_closed) {
+        let (shown, own) = (
+            quote(&work_dir.to_string_lossy()),
+            rustix::process::geteuid(),
+        );
+        bail!(
+            "{shown} has the runs of user {}: repeat the command as that user, or after `chown -R {} {shown}`",
+            found.uid(),
+            own.as_raw()
+        );
+    }
+    Ok(())
 }
 
 #[async_trait]

@@ -16,7 +16,8 @@ use crate::host::writable::find_mount_point;
 use crate::local::{Machine, json};
 use baoctl_core::files::{self, file_error};
 use baoctl_core::model::StorageKind;
-use baoctl_platform::config::seal::diff;
+use baoctl_platform::config::is_json;
+use baoctl_platform::config::seal::{diff, to_record};
 use baoctl_platform::{RaftSwitch, Result};
 
 /// What the switched text depends on. The text itself may have the seal's key.
@@ -74,7 +75,12 @@ impl HostPlatform {
         let now = Configuration::read(&self.installation)?;
         let name = now.file.display().to_string();
         Ok((now.text != text).then(|| {
-            let change = diff(&now.text, text, [&name, &name], 3);
+            let mut change = diff(&now.text, text, [&name, &name], 3);
+            if now.is_inline() && is_json(text) {
+                let value = to_record(text);
+                change += "\nThe whole value, in one line:\n";
+                change.extend(value.lines().map(str::trim));
+            }
             format!("before the server starts, make this change where {name} comes from:\n{change}")
         }))
     }

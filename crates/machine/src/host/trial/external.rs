@@ -25,6 +25,10 @@ impl HostPlatform {
 
     /// Removes the unit and its copy, after the end of a script that a killed run has left.
     pub(in crate::host) async fn remove_storage_unit(&self) -> Result<()> {
+        // There is none, and only root may look where it would be.
+        if self.installation.is_offline() {
+            return Ok(());
+        }
         let name = self.storage_unit();
         files::remove_file(&Path::new("/run").join(&name))?;
         blocking(move || remove(&name)).await
