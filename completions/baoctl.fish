@@ -50,7 +50,7 @@ complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "repair" -d 'Repair a 
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "rehearse" -d 'Carry out a whole migration on local servers'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "backup" -d 'Save and verify a snapshot of a cluster on Raft, now or on a schedule'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "snapshot" -d 'Inspect, verify, convert and compare Raft snapshots, and read their secrets'
-complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "runbook" -d 'List, print and validate runbooks'
+complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "runbook" -d 'List, print, validate and run runbooks'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "docs" -d 'Print a guide, the token\'s policy or the Kubernetes Role'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "man" -d 'Print the manual page, or write one page per command'
 complete -c baoctl -n "__fish_baoctl_needs_command" -f -a "completions" -d 'Print the completion script of a shell'
@@ -77,7 +77,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l helper-image -d 
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l voters -d 'Members of the cluster afterwards' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
 host-seal-reboot\t''
@@ -153,7 +153,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l helper-im
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l voters -d 'Members of the cluster afterwards' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
 host-seal-reboot\t''
@@ -162,6 +162,8 @@ server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l approve -d 'Answer yes to the pause with this name in your runbook' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l approver -d 'Record this person as the one who has approved, beside the user of this process' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -208,7 +210,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l helper-i
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l voters -d 'Members of the cluster afterwards' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
 host-seal-reboot\t''
@@ -217,6 +219,8 @@ server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l approve -d 'Answer yes to the pause with this name in your runbook' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l approver -d 'Record this person as the one who has approved, beside the user of this process' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -256,7 +260,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l helper-image -d '
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l voters -d 'Members of the cluster afterwards' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
 host-seal-reboot\t''
@@ -265,6 +269,8 @@ server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l approve -d 'Answer yes to the pause with this name in your runbook' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l approver -d 'Record this person as the one who has approved, beside the user of this process' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -308,7 +314,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l helper-image -
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l voters -d 'Members of the cluster afterwards' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
 host-seal-reboot\t''
@@ -317,6 +323,8 @@ server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l approve -d 'Answer yes to the pause with this name in your runbook' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l approver -d 'Record this person as the one who has approved, beside the user of this process' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -358,7 +366,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l helper-image -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l voters -d 'Members of the cluster afterwards' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
 host-seal-reboot\t''
@@ -367,6 +375,8 @@ server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l approve -d 'Answer yes to the pause with this name in your runbook' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l approver -d 'Record this person as the one who has approved, beside the user of this process' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -443,9 +453,12 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -l json -d 'Print 
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -s q -l quiet -d 'Print only failures and the summary'
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -s v -l verbose -d 'Print each call and more details'
 complete -c baoctl -n "__fish_baoctl_using_subcommand attach" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l runbook -d 'New path of the run\'s own runbook, with its programs beside it' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l approve -d 'Answer yes to the pause with this name in your runbook' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l approver -d 'Record this person as the one who has approved, beside the user of this process' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
@@ -475,6 +488,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l from-snapshot -
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l sops-file -d 'Write the new keys to this file, encrypted by `sops`' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l accept-changed-runbook -d 'Continue with the runbook as it was edited after the run started'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l accept-single-backup -d 'Continue with the run\'s own backup alone, although that of Velero or a VolumeSnapshot failed'
+complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l skip -d 'Continue without the program of your runbook that has failed'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l no-rollback -d 'Without a terminal, stop after a failure in the outage and leave clients waiting, instead of rolling back'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand resume" -l from-cluster -d 'Take over a run that was started on another machine, with the journal copy in the Kubernetes cluster'
@@ -490,6 +504,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l seal-key-file
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l export -d 'Save a Raft snapshot of the new cluster to this file first' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l cluster-dir -d 'Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l runbook -d 'New path of the run\'s own runbook, with its programs beside it' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
@@ -518,6 +533,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l confirm-outag
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l dry-run -d 'Print each call and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l keep-writes -d 'Undo `migrate-raft` with today\'s data and keys, so that no write is lost'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l lose-writes -d 'Accept the loss of what clients wrote to the new cluster, and save nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l skip -d 'Continue if a program of your runbook fails'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l from-cluster -d 'Take over a run that was started on another machine, with the journal copy in the Kubernetes cluster'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rollback" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
@@ -682,7 +698,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l helper-image -d 
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l voters -d 'Members of the cluster afterwards' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
 host-seal-reboot\t''
@@ -691,6 +707,8 @@ server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l approve -d 'Answer yes to the pause with this name in your runbook' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l approver -d 'Record this person as the one who has approved, beside the user of this process' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -733,7 +751,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l helper-im
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l voters -d 'Members of the cluster afterwards' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
 host-seal-reboot\t''
@@ -742,6 +760,8 @@ server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l approve -d 'Answer yes to the pause with this name in your runbook' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l approver -d 'Record this person as the one who has approved, beside the user of this process' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -785,7 +805,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l helper-ima
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l voters -d 'Members of the cluster afterwards' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
 host-seal-reboot\t''
@@ -794,6 +814,8 @@ server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l approve -d 'Answer yes to the pause with this name in your runbook' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l approver -d 'Record this person as the one who has approved, beside the user of this process' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -835,7 +857,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l helper-image -
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l voters -d 'Members of the cluster afterwards' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
 host-seal-reboot\t''
@@ -844,6 +866,8 @@ server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l approve -d 'Answer yes to the pause with this name in your runbook' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l approver -d 'Record this person as the one who has approved, beside the user of this process' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -883,7 +907,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l helper-image -
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l voters -d 'Members of the cluster afterwards' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
 host-seal-reboot\t''
@@ -892,6 +916,8 @@ server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l approve -d 'Answer yes to the pause with this name in your runbook' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l approver -d 'Record this person as the one who has approved, beside the user of this process' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -933,7 +959,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l helper-image -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l journal -d 'Journal of the run, if it was moved' -r -F
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l voters -d 'Members of the cluster afterwards' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
 host-seal-reboot\t''
@@ -942,6 +968,8 @@ server-registration\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l approve -d 'Answer yes to the pause with this name in your runbook' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l approver -d 'Record this person as the one who has approved, beside the user of this process' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
@@ -973,7 +1001,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l cluster-id -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l voters -d 'Members of the cluster afterwards' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
 host-seal-reboot\t''
@@ -984,12 +1012,15 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l bao -d 'The `
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l approve -d 'Answer yes to the pause with this name in your runbook' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l approver -d 'Record this person as the one who has approved, beside the user of this process' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l large -d 'Add a value that exceeds Raft\'s default limit of 1 MiB'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l namespaces -d 'Add child namespaces. They need --runbook migrate-raft-direct or migrate-raft-fast'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l standby-reads -d 'Let standbys answer reads, which relieves the leader'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l consistent-reads -d 'Let clients read their own writes, which is the default'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l lose-audit -d 'Move or restore the data although the release declares no audit device, and the source has some'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l run-programs -d 'Run the programs of your runbook, which are otherwise only shown'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keep -d 'Keep the servers running at the end'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l discard -d 'Remove the earlier rehearsal in the directory first, even if it is not finished'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l source-only -d 'Only create the source, for `baoctl migrate-raft --platform local`'
@@ -1097,20 +1128,62 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "list" -d 'List KV mounts, secrets or versions in a snapshot or data directory, without a server'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "get" -d 'Print a KV secret from a snapshot or data directory, without a server'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
-complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and not __fish_seen_subcommand_from list show validate schema help" -s h -l help -d 'Print help'
-complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and not __fish_seen_subcommand_from list show validate schema help" -f -a "list" -d 'List the built-in runbooks'
-complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and not __fish_seen_subcommand_from list show validate schema help" -f -a "show" -d 'Print a built-in runbook, to read it or to start your own from it'
-complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and not __fish_seen_subcommand_from list show validate schema help" -f -a "validate" -d 'Validate a runbook file'
-complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and not __fish_seen_subcommand_from list show validate schema help" -f -a "schema" -d 'Print the JSON schema of runbooks, for editors'
-complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and not __fish_seen_subcommand_from list show validate schema help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and not __fish_seen_subcommand_from list show validate run schema help" -s h -l help -d 'Print help'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and not __fish_seen_subcommand_from list show validate run schema help" -f -a "list" -d 'List the built-in runbooks'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and not __fish_seen_subcommand_from list show validate run schema help" -f -a "show" -d 'Print a built-in runbook, or the whole runbook that results from your file'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and not __fish_seen_subcommand_from list show validate run schema help" -f -a "validate" -d 'Validate a runbook file'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and not __fish_seen_subcommand_from list show validate run schema help" -f -a "run" -d 'Run a runbook that moves no data, such as a backup with your own programs'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and not __fish_seen_subcommand_from list show validate run schema help" -f -a "schema" -d 'Print the JSON schema of runbooks, for editors'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and not __fish_seen_subcommand_from list show validate run schema help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from show" -l extends -d 'Add the hooks of the file to this built-in runbook' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from show" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from validate" -l json -d 'Print one JSON object instead of text'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from validate" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
+host\t'The server of this machine: a systemd unit or a container'
+local\t'`bao` processes of a rehearsal on this machine'"
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l unit -d 'Systemd unit that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l container -d 'Container of Podman or Docker that runs the server' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l config -d 'Configuration file or directory of a server that is stopped, as for `bao server -config`' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l host -d 'Machines to reach by `ssh`, for one cluster' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l context -d 'Context of the kubeconfig' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -s n -l namespace -d 'Namespace of the release; on Kubernetes there is no default' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l release -d 'Release, as `helm list` names it' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l kubeconfig -d 'Kubeconfig' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l driver -d 'Driver that changes the release' -r -f -a "helm\t''
+flux\t''
+manifests\t''
+manual\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l chart -d 'Chart of a Helm release, needed only if it has subcharts' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l values -d 'With --driver helm or flux' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l helper-image -d 'Image with sh, tar and sha256sum, if the server\'s image lacks them' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l unseal-secret -d 'Secret with the unseal keys and a token, used if no other flag names keys' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l journal -d 'Journal of the run, if it was moved' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l from -d 'First step to run, if those before it are done' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l until -d 'Last step to run' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l max-outage -d 'Limit of the outage, for example 60s' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l approve -d 'Answer yes to the pause with this name in your runbook' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l approver -d 'Record this person as the one who has approved, beside the user of this process' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l dry-run -d 'Print each call and change nothing'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l no-rollback -d 'Without a terminal, stop after a failure in the outage and leave clients waiting, instead of rolling back'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -s y -l yes -d 'Answer yes to questions, but not to those that ask you to type a name'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -l json -d 'Print one JSON object per line instead of text'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -s q -l quiet -d 'Print only failures and the summary'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -s v -l verbose -d 'Print each call and more details'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from run" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from schema" -s h -l help -d 'Print help'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from help" -f -a "list" -d 'List the built-in runbooks'
-complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from help" -f -a "show" -d 'Print a built-in runbook, to read it or to start your own from it'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from help" -f -a "show" -d 'Print a built-in runbook, or the whole runbook that results from your file'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from help" -f -a "validate" -d 'Validate a runbook file'
+complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from help" -f -a "run" -d 'Run a runbook that moves no data, such as a backup with your own programs'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from help" -f -a "schema" -d 'Print the JSON schema of runbooks, for editors'
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand docs" -s h -l help -d 'Print help (see more with \'--help\')'
@@ -1142,7 +1215,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "rehearse" -d 'Carry out a whole migration on local servers'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "backup" -d 'Save and verify a snapshot of a cluster on Raft, now or on a schedule'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "snapshot" -d 'Inspect, verify, convert and compare Raft snapshots, and read their secrets'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "runbook" -d 'List, print and validate runbooks'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "runbook" -d 'List, print, validate and run runbooks'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "docs" -d 'Print a guide, the token\'s policy or the Kubernetes Role'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "man" -d 'Print the manual page, or write one page per command'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "completions" -d 'Print the completion script of a shell'
@@ -1155,6 +1228,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subc
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "list" -d 'List KV mounts, secrets or versions in a snapshot or data directory, without a server'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "get" -d 'Print a KV secret from a snapshot or data directory, without a server'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from runbook" -f -a "list" -d 'List the built-in runbooks'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from runbook" -f -a "show" -d 'Print a built-in runbook, to read it or to start your own from it'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from runbook" -f -a "show" -d 'Print a built-in runbook, or the whole runbook that results from your file'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from runbook" -f -a "validate" -d 'Validate a runbook file'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from runbook" -f -a "run" -d 'Run a runbook that moves no data, such as a backup with your own programs'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from runbook" -f -a "schema" -d 'Print the JSON schema of runbooks, for editors'

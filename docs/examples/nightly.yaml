@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../runbook.schema.json
 version: 1
 name: nightly
 title: Back up and ship
@@ -9,4 +10,4 @@ steps:
     actions:
       - preflight
       - back-up
-      - command: {title: ship the backup, run: [ship-backup], impact: read}
+      - command: {title: ship the backup, run: [sh, -c, 'ship-backup "$BAOCTL_BACKUP"'], impact: read}

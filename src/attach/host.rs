@@ -349,7 +349,7 @@ impl FlagAnswers {
 fn explain_flag(question: &Question) -> String {
     let advice = match &question.confirmation {
         Confirmation::YesNo => "pass --yes to answer it".to_owned(),
-        Confirmation::InPerson => "no flag answers this, run the command at a terminal".to_owned(),
+        Confirmation::InPerson => "a person must answer this".to_owned(),
         Confirmation::TypeName(name) => format!("pass --confirm-outage {name} to answer it"),
     };
     format!("this question needs a terminal; {advice}")

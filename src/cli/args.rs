@@ -14,9 +14,9 @@ use crate::session::{
 };
 use crate::ui::{self, Clock, Output};
 use baoctl_actions::operation::{RunKind, choose_route, command_of, kind_of};
-use baoctl_actions::runbook::Loaded;
+use baoctl_actions::runbook::{Extension, Loaded};
 use baoctl_checks::context::{JOIN_CLUSTER, RepositorySource, RunInputs, SnapshotSource, Source};
-use baoctl_engine::{StepRange, fact};
+use baoctl_engine::{GivenAnswers, StepRange, fact};
 use baoctl_storage::input::Preference;
 
 /// Prints a document that may be saved in a file: a cut-off one is an error.
@@ -79,9 +79,12 @@ impl OutputArgs {
 /// The runbook to follow, and the cluster that it makes.
 #[derive(Debug, Clone, Default, Args)]
 pub struct RunbookArgs {
-    /// Follow another runbook: a name that `baoctl runbook list` prints, or a file
+    /// Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps
     #[arg(long, value_name = "NAME|FILE")]
     pub(super) runbook: Option<String>,
+    /// The hooks of that file, if it has no steps.
+    #[arg(skip)]
+    pub(super) extension: Option<Box<Extension>>,
     /// Members of the cluster afterwards: 1, 3 or 5 [default: as the runbook says, 3]. A single one has no failover: clients
     /// wait while it restarts
     #[arg(long, value_name = "N", value_parser = parse_voters)]
@@ -102,6 +105,14 @@ pub struct RunbookArgs {
 }
 
 impl RunbookArgs {
+    /// Returns the flags that only name this file.
+    pub(super) fn of_file(file: String) -> Self {
+        Self {
+            runbook: Some(file),
+            ..Self::default()
+        }
+    }
+
     /// Adds the flags that give something up to the inputs of a run.
     pub(super) fn add_to(&self, inputs: RunInputs) -> RunInputs {
         RunInputs {
@@ -207,9 +218,24 @@ pub struct StepArgs {
     /// Without a terminal, stop after a failure in the outage and leave clients waiting, instead of rolling back
     #[arg(long, conflicts_with = "max_outage", hide_short_help = true)]
     pub(super) no_rollback: bool,
+    /// Answer yes to the pause with this name in your runbook
+    #[arg(long, value_name = "NAME", hide_short_help = true)]
+    approve: Vec<String>,
+    /// Record this person as the one who has approved, beside the user of this process
+    #[arg(long, value_name = "WHO", requires = "approve", hide_short_help = true)]
+    approver: Option<String>,
 }
 
 impl StepArgs {
+    /// Returns the answers to named pauses.
+    pub(super) fn answers(&self) -> GivenAnswers {
+        GivenAnswers {
+            skips: false,
+            approved: self.approve.clone(),
+            approver: self.approver.clone(),
+        }
+    }
+
     /// Returns the steps to run.
     pub(super) fn range(&self) -> StepRange {
         StepRange {

@@ -69,6 +69,12 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     if matches!(work, OfflineWork::Nothing) {
         return Ok(Exit::Done);
     }
+    let kind = args
+        .vault
+        .as_ref()
+        .map_or(args.snapshot.kind(), |_| RunKind::Vault);
+    let is_named = args.runbook.runbook.is_some();
+    args.runbook.split_extension(kind, args.target.kind())?;
     let named = args.runbook.runbook.as_deref();
     let runbook = if args.vault.is_some() {
         load_runbook_of(RunKind::Vault, named)?
@@ -76,10 +82,10 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         let named = args.target.runbook(args.snapshot.kind(), named);
         args.snapshot.load_runbook(named)?
     };
-    let runbook = args.runbook.set_voters(runbook)?;
+    let runbook = args.runbook.extend(args.runbook.set_voters(runbook)?)?;
     args.target.vault = args.vault;
     let snapshot = args.snapshot.source()?;
-    let names_run = named.is_some() || snapshot.is_some() || args.target.vault.is_some();
+    let names_run = is_named || snapshot.is_some() || args.target.vault.is_some();
     let members = runbook.runbook.replicas;
     args.target.judges_set_back = !names_run;
     let opened = args.target.open_with(true, blocks_new_run, Some(members));

@@ -57,7 +57,8 @@ Exit codes:
   6  another process runs this migration
   7  the outcome of a call is unknown; `baoctl resume` finds out
   8  you closed the view of a run, and the run continues
-  9  the run stopped after the step of --until, and clients are down; `baoctl resume` continues
+  9  clients are down: the run failed, or stopped after the step of --until
+ 10  the run failed in the outage, and has rolled itself back
   129, 130, 143  stopped by SIGHUP, SIGINT, SIGTERM; `baoctl resume` continues
 
 Documentation: `baoctl docs` lists the guides, and `man baoctl` has the commands";
@@ -280,6 +281,9 @@ impl Command {
             | Self::Restart(restart::Args { start })
             | Self::Repair(repair::Args { start, .. })
             | Self::Join(join::Args { start, .. }) => start.live_output(),
+            Self::Runbook(runbook::Args {
+                command: runbook::Command::Run(args),
+            }) => args.live_output(),
             Self::Rehearse(args) => Some(args.output.clone()),
             Self::Resume(args) => args.run.live_output(false),
             Self::Rollback(args) => args.run.live_output(args.dry_run),
@@ -289,9 +293,25 @@ impl Command {
     }
 }
 
+/// Refuses the targets that `runbook run` does not reach.
+fn check_plain_run(matches: &ArgMatches) -> Result<()> {
+    let run = matches
+        .subcommand_matches("runbook")
+        .and_then(|it| it.subcommand_matches("run"));
+    let is_given = |flag: &&str| run.is_some_and(|it| matches!(it.try_contains_id(flag), Ok(true)));
+    match [hosts::HOST, "config"].into_iter().find(is_given) {
+        Some(flag) => Exit::Usage.refuse(
+            format!("`baoctl runbook run` has no use for --{flag}"),
+            "the same command on the server's machine, with --platform host",
+        ),
+        None => Ok(()),
+    }
+}
+
 /// Runs a command. At a terminal it first asks for a target that is missing.
 fn launch(command: Command, matches: &ArgMatches) -> Result<Exit> {
     offline::check_command(matches)?;
+    check_plain_run(matches)?;
     if !can_ask() {
         return run(command);
     }
@@ -301,7 +321,10 @@ fn launch(command: Command, matches: &ArgMatches) -> Result<Exit> {
     }
     let root = command_line();
     let named = matches.subcommand().and_then(|(name, given)| {
-        let named = root.find_subcommand(name)?;
+        let (mut named, mut given) = (root.find_subcommand(name)?, given);
+        if let Some((name, inner)) = given.subcommand() {
+            (named, given) = (named.find_subcommand(name)?, inner);
+        }
         Some((named, interview::lacks_target(named, given)?))
     });
     let Some((named, flags)) = named else {
@@ -337,7 +360,7 @@ fn run(command: Command) -> Result<Exit> {
         Command::Man(args) => man::run(&args, command_line()),
         Command::Docs(args) => docs::run(&args),
         Command::Install(args) => install::run(&args),
-        Command::Runbook(args) => runbook::run(args),
+        Command::Runbook(args) => runbook::run(args, |it| wait_for(it.start())),
         Command::Snapshot(args) => snapshot::run(&args),
         Command::Report(args) => report::run(args),
         Command::History(args) => wait_for(history::run(args)),

@@ -12,7 +12,7 @@ macro_rules! topics {
 }
 
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 52] = topics![
+const TOPICS: [(&str, &str); 53] = topics![
     "whole-way" "guide/whole-way.md",
     "terminal" "guide/at-a-terminal.md",
     "platforms" "platforms.md",
@@ -50,6 +50,7 @@ const TOPICS: [(&str, &str); 52] = topics![
     "read-a-snapshot" "guide/read-a-snapshot.md",
     "reseed" "guide/reseed.md",
     "runbooks" "guide/write-a-runbook.md",
+    "pipelines" "guide/pipelines.md",
     "runbook-format" "runbook-format.md",
     "glossary" "reference/glossary.md",
     "keys" "reference/keys.md",

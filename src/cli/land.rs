@@ -182,12 +182,12 @@ async fn land_in_git(args: &Args) -> Result<Option<Exit>> {
         } else {
             change.describe_empty()
         };
-        print_change(args, &change, result, "")?;
+        print_change(args, &change, None, result, "")?;
         let has_ended = is_harmless || args.run.target.context.is_none();
         return Ok(has_ended.then_some(Exit::Done));
     }
     if args.dry_run {
-        print_change(args, &change, "dry run: nothing was changed", "")?;
+        print_change(args, &change, None, "dry run: nothing was changed", "")?;
         return Ok(Some(Exit::Done));
     }
     let branch = plan.name_branch(&change, run);
@@ -195,8 +195,14 @@ async fn land_in_git(args: &Args) -> Result<Option<Exit>> {
 }
 
 /// Prints a change that is committed. A script must not go on to merge one with hazards.
-fn print_commit(args: &Args, change: &Change, result: &str, next: &str) -> Result<Exit> {
-    print_change(args, change, result, next)?;
+fn print_commit(
+    args: &Args,
+    change: &Change,
+    branch: &Branch,
+    result: &str,
+    next: &str,
+) -> Result<Exit> {
+    print_change(args, change, Some(branch), result, next)?;
     Ok(if change.has_hazards() {
         Exit::Preflight
     } else {
@@ -255,13 +261,13 @@ async fn prepare_return(args: &Args, plan: GitPlan, run: Uuid) -> Result<Option<
 /// Commits that undo unless the rollback has, and publishes it as the flags say.
 fn publish_return(args: &Args, change: &Change, mut branch: Branch) -> Result<Exit> {
     if args.dry_run {
-        print_change(args, change, "dry run: nothing was changed", "")?;
+        print_change(args, change, None, "dry run: nothing was changed", "")?;
         return Ok(Exit::Done);
     }
     (branch.push, branch.pull_request) = (args.push, args.pull_request);
     let commit = || baoctl_gitops::commit(&args.repo, change, &branch).or_exit(Exit::Failed, &[]);
     if args.push || args.pull_request {
-        return print_commit(args, change, &commit()?, &describe_merge(change));
+        return print_commit(args, change, &branch, &commit()?, &describe_merge(change));
     }
     if !baoctl_gitops::has_branch(&args.repo, &branch.name).or_exit(Exit::Usage, &[])? {
         commit()?;
@@ -282,9 +288,8 @@ fn publish_return(args: &Args, change: &Change, mut branch: Branch) -> Result<Ex
 async fn publish(args: &Args, change: &Change, mut branch: Branch) -> Result<Exit> {
     branch.push = args.push;
     branch.pull_request = args.pull_request;
-    if !args.network_only
-        && !baoctl_gitops::has_branch(&args.repo, &branch.name).or_exit(Exit::Usage, &[])?
-    {
+    let exists = baoctl_gitops::has_branch(&args.repo, &branch.name).or_exit(Exit::Usage, &[])?;
+    if !args.network_only && !exists {
         // Merged into the directory of another cluster, the change would start an empty server there.
         let (target, _) = args.run.target.open_run(true, |_| true).await?;
         let maker = target.platform.find_maker().await;
@@ -293,13 +298,22 @@ async fn publish(args: &Args, change: &Change, mut branch: Branch) -> Result<Exi
                 .or_exit(Exit::Preflight, &[])?;
         }
     }
-    let result = baoctl_gitops::commit(&args.repo, change, &branch).or_exit(Exit::Failed, &[])?;
+    let result = baoctl_gitops::commit(&args.repo, change, &branch);
+    if let Some(why) = result
+        .as_ref()
+        .err()
+        .filter(|_| exists && args.run.output().json)
+    {
+        // A script needs the name of the branch that the run has made.
+        print_change(args, change, Some(&branch), &why.to_string(), "")?;
+    }
+    let result = result.or_exit(Exit::Failed, &[])?;
     let next = if args.network_only {
         ""
     } else {
         &describe_merge(change)
     };
-    print_commit(args, change, &result, next)
+    print_commit(args, change, &branch, &result, next)
 }
 
 /// Refuses to commit the change of a run that has not ended.
@@ -341,10 +355,17 @@ async fn find_version(args: &Args, downgrade: Option<String>) -> Result<Option<S
 }
 
 /// Prints the difference, what the operator has to look at, and the result.
-fn print_change(args: &Args, change: &Change, result: &str, next: &str) -> Result<()> {
+fn print_change(
+    args: &Args,
+    change: &Change,
+    branch: Option<&Branch>,
+    result: &str,
+    next: &str,
+) -> Result<()> {
     let (output, result) = (args.run.output(), &change.add_verdict(result, next));
     if output.json {
         let repository = json!({
+            "branch": branch.map(|it| &it.name),
             "diff": change.diff,
             "changes": change.titles,
             "by_hand": change.notes,

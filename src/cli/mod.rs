@@ -9,6 +9,7 @@ mod command;
 mod command_line;
 mod completions;
 mod docs;
+mod extension;
 mod help;
 mod history;
 mod hosts;

@@ -11,6 +11,7 @@ use super::keys::KeysArgs;
 use super::paths::absolute;
 use super::paths::is_stream;
 use super::reads::choose_reads;
+use super::target::PlatformKind;
 use crate::attach::Host;
 use crate::session::{
     Chain, CommandError, Exit, KEEP, OpenTarget, OrExit, Result, RunOptions, RunSession,
@@ -79,6 +80,9 @@ pub struct Args {
     /// The `bao` program [default: `$BAOCTL_BAO`, .cache/bao/*/bao below the current directory, then the PATH]
     #[arg(long, value_name = "FILE")]
     bao: Option<PathBuf>,
+    /// Run the programs of your runbook, which are otherwise only shown. They act for real
+    #[arg(long)]
+    run_programs: bool,
     /// Keep the servers running at the end
     #[arg(long)]
     keep: bool,
@@ -129,11 +133,14 @@ const FITTING_INPUT: &str = "the same command with data and a --keys-file that f
 /// Members that a rehearsal has ports for.
 const MAX_MEMBERS: u16 = 9;
 
-pub(super) async fn run(args: Args) -> Result<Exit> {
+pub(super) async fn run(mut args: Args) -> Result<Exit> {
+    args.runbook
+        .split_extension(args.snapshot.kind(), PlatformKind::Local)?;
     let named = args.runbook.runbook.as_deref();
     let runbook = args.snapshot.load_runbook(named)?;
     let runbook = args.runbook.set_voters(runbook)?;
     check_range(&runbook, &args.steps.range(), None)?;
+    args.runbook.extend(runbook.clone())?;
     args.check()?;
     let keys = args.keys.read(None).await;
     let keys = keys.map_err(|it| it.hint(FITTING_INPUT))?;
@@ -199,6 +206,7 @@ async fn rehearse(
         range.until = Some("test-keys".to_owned());
     }
     let runbook = args.runbook.choose_route(runbook, &target, &range).await?;
+    let runbook = args.runbook.extend(runbook)?;
     let keys_file = absolute("--keys-file", args.keys.lasting_file())?;
     let options = RunOptions {
         range,
@@ -209,6 +217,7 @@ async fn rehearse(
         inputs: RunInputs {
             snapshot: args.snapshot.source_in(target.platform.run_dir())?,
             keys_file,
+            runs_programs: args.run_programs,
             keys_flag: args.keys.flag_to_repeat().map(str::to_owned),
             // The servers are the rehearsal's own.
             lose_data: operation::of(&runbook.runbook).profile().old_data == OldData::Abandoned,

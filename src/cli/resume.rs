@@ -3,10 +3,11 @@
 use std::path::PathBuf;
 
 use super::args::{StepArgs, find_snapshot};
-use super::paths::absolute;
+use super::paths::{absolute, check_readable};
 use super::run::ReopenArgs;
 use crate::session::{Exit, Result, RunCommand, RunOptions};
 use baoctl_checks::context::RunInputs;
+use baoctl_engine::GivenAnswers;
 
 /// Continue a run that failed or was stopped
 ///
@@ -26,6 +27,12 @@ pub struct Args {
     /// Continue with the run's own backup alone, although that of Velero or a VolumeSnapshot failed
     #[arg(long)]
     accept_single_backup: bool,
+    /// Continue without the program of your runbook that has failed
+    #[arg(long)]
+    skip: bool,
+    /// New path of the run's own runbook, with its programs beside it
+    #[arg(long, value_name = "FILE")]
+    runbook: Option<PathBuf>,
     #[command(flatten)]
     steps: StepArgs,
     #[command(flatten)]
@@ -61,6 +68,14 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
         max_outage: args.steps.max_outage,
         no_rollback: args.steps.no_rollback,
         no_sops_file: args.no_sops_file,
+        moved_runbook: args
+            .runbook
+            .map(|it| check_readable("--runbook", &it))
+            .transpose()?,
+        answers: GivenAnswers {
+            skips: args.skip,
+            ..args.steps.answers()
+        },
         accept_changed_runbook: args.accept_changed_runbook,
         ..inputs.into()
     };

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::paths::absolute;
+use super::paths::{absolute, check_readable};
 use super::run::ReopenArgs;
 use super::snapshot::read_seal_key;
 use super::target::PlatformKind;
@@ -62,6 +62,12 @@ pub struct Args {
     /// Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod
     #[arg(long, value_name = "DIR", requires = "repo")]
     cluster_dir: Option<PathBuf>,
+    /// Continue if a program of your runbook fails
+    #[arg(long)]
+    skip: bool,
+    /// New path of the run's own runbook, with its programs beside it
+    #[arg(long, value_name = "FILE")]
+    runbook: Option<PathBuf>,
     #[command(flatten)]
     pub(super) run: ReopenArgs,
 }
@@ -80,7 +86,14 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         export: absolute("--export", args.export.as_deref())?,
         overrun: None,
     });
-    let mut options = RunOptions::default();
+    let mut options = RunOptions {
+        moved_runbook: args
+            .runbook
+            .map(|it| check_readable("--runbook", &it))
+            .transpose()?,
+        ..RunOptions::default()
+    };
+    options.answers.skips = args.skip;
     if let Some(path) = absolute("--repo", args.repo.as_deref())? {
         let next = "the same command without --repo";
         if args.run.target.kind() != PlatformKind::Kubernetes {

@@ -1,9 +1,11 @@
 //! Flags of the commands that start or reopen a run, and the run itself.
 
 mod flags;
+mod plain;
 mod unseal;
 
 use self::flags::RunArgs;
+pub(super) use self::plain::PlainArgs;
 use self::unseal::unseal_only;
 use super::args::{
     OutputArgs, RepositoryArgs, RunbookArgs, StepArgs, add_cluster_id, parse_voters,
@@ -67,6 +69,7 @@ impl StartArgs {
             OfflineWork::Resume if !self.dry_run => {
                 let options = RunOptions {
                     range: self.steps.range(),
+                    answers: self.steps.answers(),
                     ..RunOptions::default()
                 };
                 let run = ReopenArgs {
@@ -142,7 +145,7 @@ impl StartArgs {
 
     /// Starts a run with inputs that depend on the target.
     pub(super) async fn start_with(
-        self,
+        mut self,
         kind: RunKind,
         own: impl FnOnce(&OpenTarget) -> Result<RunInputs>,
     ) -> Result<Exit> {
@@ -151,6 +154,9 @@ impl StartArgs {
             let why = format!("`baoctl {}` works on Kubernetes only", command.name);
             return Exit::Usage.refuse(why, next);
         }
+        let is_named = self.runbook.runbook.is_some();
+        self.runbook
+            .split_extension(command.kind, self.target.kind())?;
         let named = self.runbook.runbook.as_deref();
         let named = self.target.runbook(command.kind, named);
         let runbook = self
@@ -158,6 +164,8 @@ impl StartArgs {
             .set_voters(load_runbook_of(command.kind, named)?)?;
         let range = self.steps.range();
         check_range(&runbook, &range, None)?;
+        // A wrong hook is refused before the first question.
+        self.runbook.extend(runbook.clone())?;
         let members = runbook.runbook.replicas;
         let opened = self
             .target
@@ -176,6 +184,7 @@ impl StartArgs {
             range,
             max_outage: self.steps.max_outage,
             no_rollback: self.steps.no_rollback,
+            answers: self.steps.answers(),
             ..self.runbook.add_to(own).into()
         };
         // The run refuses to start beside an unfinished one, whatever the answers are.
@@ -190,12 +199,13 @@ impl StartArgs {
             let asked = ask_route(runbook, (&self.runbook, &target), &options.range, &options);
             runbook = Box::pin(asked).await?;
         }
+        let runbook = self.runbook.extend(runbook)?;
         if !ON_RAFT.contains(&command.name) && kind != RunKind::Overwrite {
             let wanted = self.runbook.describe_cluster(&runbook);
             Box::pin(choose_reads(&target, &chain, wanted, &mut options.inputs)).await?;
         }
         print_command();
-        let is_plain = !has_own_flags && named.is_none() && options.range == StepRange::default();
+        let is_plain = !has_own_flags && !is_named && options.range == StepRange::default();
         let may_unseal = is_repair && is_plain && !self.run.output.json;
         if !self.dry_run
             && (may_unseal || self.only_unseals)

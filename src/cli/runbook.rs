@@ -6,27 +6,32 @@ use clap::Subcommand;
 use serde_json::json;
 
 use super::args::print_document;
+use super::run::PlainArgs;
 use crate::session::{Exit, OrExit, Result};
 use crate::ui;
-use baoctl_actions::runbook::{self, Loaded};
+use baoctl_actions::runbook::{self, Extension, Loaded};
 
-/// List, print and validate runbooks
+/// List, print, validate and run runbooks
 #[derive(Debug, clap::Args)]
 pub struct Args {
     #[command(subcommand)]
-    command: Command,
+    pub(super) command: Command,
 }
 
 #[derive(Debug, Subcommand)]
-enum Command {
+pub(super) enum Command {
     /// List the built-in runbooks
     List,
-    /// Print a built-in runbook, to read it or to start your own from it
+    /// Print a built-in runbook, or the whole runbook that results from your file
     ///
     /// Comments at its end list the actions that baoctl adds to a run, to its rollback and to its cleanup.
     Show {
-        /// Name of the runbook
+        /// Name or file of the runbook
+        #[arg(value_name = "NAME|FILE")]
         name: String,
+        /// Add the hooks of the file to this built-in runbook [default: the one that it extends, or migrate-raft]
+        #[arg(long, value_name = "NAME")]
+        extends: Option<String>,
     },
     /// Validate a runbook file
     ///
@@ -38,11 +43,13 @@ enum Command {
         #[arg(long)]
         json: bool,
     },
+    Run(Box<PlainArgs>),
     /// Print the JSON schema of runbooks, for editors
     Schema,
 }
 
-pub(super) fn run(args: Args) -> Result<Exit> {
+/// Runs the command. `wait_for` gives a runtime to the one that needs it.
+pub(super) fn run(args: Args, wait_for: impl FnOnce(PlainArgs) -> Result<Exit>) -> Result<Exit> {
     match args.command {
         Command::List => {
             for (name, _) in runbook::EMBEDDED {
@@ -50,9 +57,22 @@ pub(super) fn run(args: Args) -> Result<Exit> {
                 ui::print_line(&format!("{name:<20} {}", loaded.runbook.title));
             }
         }
-        Command::Show { name } => {
-            let loaded = Loaded::resolve(&name);
+        Command::Run(args) => return wait_for(*args),
+        Command::Show { name, extends } => {
+            let loaded = match (Extension::find(&name), extends) {
+                (Ok(Some(hooks)), Some(base)) => {
+                    Loaded::named(&base).and_then(|it| hooks.apply(&it))
+                }
+                (Ok(None), Some(_)) => {
+                    let why = format!("--extends: `{name}` has steps of its own");
+                    return Exit::Usage.refuse(why, "the same command without --extends");
+                }
+                _ => Loaded::resolve(&name),
+            };
             let loaded = loaded.or_exit(Exit::Usage, &["baoctl runbook list"])?;
+            for warning in &loaded.warnings {
+                ui::print_note(&warning.to_string());
+            }
             let added = crate::plan::describe_added_actions(&loaded.runbook);
             return print_document(&(loaded.text + &added));
         }

@@ -436,6 +436,12 @@ fn print_text(target: &OpenTarget, status: &Status) {
     }
 }
 
+/// Returns the estimate of a run's outage, once its trial has measured that.
+fn recorded_estimate(state: &State) -> Option<baoctl_core::event::OutageEstimate> {
+    let loaded = Loaded::recorded(state.runbook()?).ok()?;
+    baoctl_engine::estimate_outage(&crate::plan::of_runbook(&loaded.runbook), state)
+}
+
 async fn print_json(target: &OpenTarget, status: &Status) {
     let run = status.state.as_ref().and_then(|state| {
         let header = state.header()?;
@@ -457,6 +463,7 @@ async fn print_json(target: &OpenTarget, status: &Status) {
             "served_by": find_serving(state, &status.members).map(|it| &it.member),
             "outage_seconds": outage.map(|(most, _)| most),
             "outage_at_least": outage.and_then(|(_, least)| least),
+            "expected": recorded_estimate(state),
             "max_outage_seconds": state.max_outage().map(|most| most.as_secs_f64()),
         }))
     });

@@ -11,14 +11,12 @@ use baoctl_actions::action::{
     ADD_MEMBERS, EndToken, FollowSchedule, GuardRelease, KEEP_REVISIONS, KeepRevisions, KeepWrites,
     RETURN_REPOSITORY, ReturnRepository, SaveValues, VerifyKeys,
 };
+use baoctl_actions::runbook::{END, MAX_ACTIONS};
 use baoctl_checks::context::{Context, MadeToken};
 use baoctl_checks::contract::{Action, ActionKind, Property, UndoRole};
 use baoctl_core::journal::KEEP_WRITES;
 use baoctl_core::model::Impact;
 use baoctl_engine::{ClosingAction, ExecutionPlan, StepAction};
-
-/// Their step. A step of the runbook may have the same id.
-const END: &str = "end";
 
 /// A kind of closing action, and its offset in the journal.
 struct Slot(usize, ActionKind);
@@ -48,7 +46,9 @@ const fn serving_rollback(name: &'static str) -> ActionKind {
 
 impl Slot {
     fn place(&self, plan: &ExecutionPlan, action: impl Action + 'static) -> StepAction {
-        let own = plan.actions().filter(|it| it.step == END);
+        let own = plan
+            .actions()
+            .filter(|it| it.step == END && it.index < MAX_ACTIONS);
         let first = own.map(|it| it.index + 1).max().unwrap_or_default();
         StepAction::new(END, first + self.0, self.1, Box::new(action))
     }
@@ -115,6 +115,11 @@ pub(crate) fn keep_writes(plan: &ExecutionPlan, keep: KeepWrites) -> StepAction 
     KEEP.place(plan, keep)
 }
 
+/// Returns an action that is due at the end of each run.
+pub(super) fn always(action: StepAction) -> ClosingAction {
+    due_if(action, None, |_| true)
+}
+
 fn due_if(
     action: StepAction,
     condition: Option<&'static str>,
@@ -158,7 +163,10 @@ fn guard_release(plan: &ExecutionPlan, is_of_rollback: bool) -> Option<ClosingAc
 }
 
 fn return_repository(plan: &ExecutionPlan) -> ClosingAction {
-    let last = plan.actions().last().map(|it| (it.step.clone(), it.index));
+    let last = plan
+        .actions()
+        .rfind(|it| it.index < MAX_ACTIONS)
+        .map(|it| (it.step.clone(), it.index));
     // The run commits near its end, and `land` only after that.
     let may_be_merged = move |ctx: &Context| {
         let is_reached = |(step, index): &(String, usize)| ctx.state.action(step, *index).is_some();

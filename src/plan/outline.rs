@@ -26,7 +26,11 @@ pub(crate) fn describe_added_actions(runbook: &Runbook) -> String {
     let sections: [(&str, Vec<String>); 3] = [
         (
             "After the last step, baoctl adds these actions:",
-            plan.after_run.iter().map(describe).collect(),
+            plan.after_run
+                .iter()
+                .filter(|it| !it.action.inner.is_foreign())
+                .map(describe)
+                .collect(),
         ),
         (
             "A rollback undoes the actions above, the last one first. It adds:",

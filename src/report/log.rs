@@ -204,7 +204,7 @@ impl Log {
 
 /// Returns the title that the runbook gives to a command or a pause.
 fn find_title<'a>(run: &RunHistory<'a>, action: &ActionId) -> Option<&'a str> {
-    match run.runbook?.step(&action.step)?.actions.get(action.index)? {
+    match run.runbook?.find_action(&action.step, action.index)? {
         ActionSpec::Command { title, .. } => Some(title),
         ActionSpec::Pause { question, .. } => Some(question),
         _ => None,

@@ -62,6 +62,7 @@ fn write_journal(directory: &Path, records: Vec<Record>) -> PathBuf {
 fn disk_full() -> Failure {
     Failure {
         needs_rollback: false,
+        outcome: None,
         step: Some("backup".to_owned()),
         message: "1 of 23 checks failed: space-run-directory".to_owned(),
         checks: vec![Finding {

@@ -68,6 +68,7 @@ impl Rollback<'_> {
                 let trial = async |ctx: &Context, armed: &_| keep.run_trial(ctx, Some(armed)).await;
                 self.engine.try_first(what, by, trial).await?;
             }
+            Box::pin(self.engine.run_before_rollback(&actions, by)).await?;
             self.engine
                 .record_rollback(options, (question, by), Some(LostWrites::kept()), &own)
                 .await?;

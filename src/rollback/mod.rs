@@ -104,6 +104,7 @@ impl<'a> Rollback<'a> {
             let what = "test the seal on a scratch node";
             self.engine.try_first(what, by, rollback_trial::run).await?;
         }
+        Box::pin(self.engine.run_before_rollback(actions, by)).await?;
         if let Some(export) = loss.as_ref().and_then(|loss| loss.export.as_deref()) {
             match export_new_cluster(&ctx, export).await {
                 Ok(entries) => {

@@ -123,13 +123,18 @@ pub(super) fn check_is_current(
     command: &RunCommand,
 ) -> Result<()> {
     let newer = chain.runs.iter().rfind(|it| it.newer_copy.is_some());
-    let Some(run) = newer.filter(|_| chain.journal.exists()) else {
+    let Some(run) = newer else {
         return Ok(());
     };
-    let why = format!(
-        "{run} was started or resumed on another machine: {} is behind the journal copy in the cluster",
-        run.journal.display()
-    );
+    let state = if chain.journal.exists() {
+        format!(
+            "{} is behind the journal copy in the cluster",
+            run.journal.display()
+        )
+    } else {
+        "its journal is not here, but the cluster has a copy".to_owned()
+    };
+    let why = format!("{run} was started or resumed on another machine: {state}");
     let mut error = target.error(Exit::Preflight, why, &["resume --from-cluster", "history"]);
     if *command != RunCommand::Resume {
         "the same command with --from-cluster".clone_into(&mut error.next[0]);

@@ -19,7 +19,7 @@ pub enum Exit {
     Declined,
     /// 4: the server or the platform did not authorise a call.
     NotAuthorised,
-    /// 5: a preflight check failed, or the command does not fit the run's state; nothing was changed.
+    /// 5: a check or a program of the runbook failed, or the command does not fit the run's state; nothing was changed.
     Preflight,
     /// 6: another process runs this migration.
     Locked,
@@ -27,8 +27,10 @@ pub enum Exit {
     Unknown,
     /// 8: the view of the run is closed, and the run continues.
     Detached,
-    /// 9: the run stopped as requested (`--until`) while clients are not served.
+    /// 9: the run failed, or stopped as requested (`--until`), while clients are not served.
     StoppedInOutage,
+    /// 10: the run failed, and has rolled itself back.
+    RolledBack,
     /// The exit code of a run in another process.
     OfRun(u8),
     /// 128 plus the number of the signal that stopped the process.
@@ -49,6 +51,7 @@ impl Exit {
             Self::Unknown => 7,
             Self::Detached => 8,
             Self::StoppedInOutage => 9,
+            Self::RolledBack => 10,
             Self::OfRun(code) => code,
             Self::Signal(number) => 128 + number,
         }

@@ -40,6 +40,7 @@ pub(super) fn describe_failure(
         next: next_commands(session, engine, state, error, exit),
         exit_code: exit.code(),
         needs_rollback: error.remedy() == Remedy::RollBack,
+        outcome: None,
     };
     (failure, exit)
 }
@@ -89,6 +90,20 @@ fn next_commands(
     let mut next: Vec<String> = match (error, error.remedy()) {
         (Error::NoSuchStep { .. }, _) => vec![format!("baoctl runbook show {}", engine.plan.name)],
         (Error::OutOfOrder { missing, .. }, _) => resume_with(&format!("--from {missing}")),
+        (Error::Unanswered { .. }, _) if let Some(name) = find_open_pause(engine, error) => {
+            resume_with(&format!("--approve {name}"))
+        }
+        (Error::Conflict { .. }, _) if is_of_program(error) && !engine.ctx.directory.is_dir() => {
+            resume_with("--runbook FILE")
+        }
+        (Error::Action { .. } | Error::EffectMissing { .. } | Error::CannotRollBack { .. }, _)
+            if is_of_program(error) && !state.is_some_and(|it| it.phase() == Phase::RolledBack) =>
+        {
+            vec![
+                resume.clone(),
+                format!("{resume} --skip    # without that program"),
+            ]
+        }
         (Error::Unanswered { step, confirmation }, _) => {
             // While clients are served, a flag must not approve more than this question.
             let asked = step.clone().filter(|step| {
@@ -172,6 +187,33 @@ fn next_commands(
         next.push(status);
     }
     next
+}
+
+/// True if a program of the runbook has failed, or is missing.
+pub(super) fn is_of_program(error: &Error) -> bool {
+    match error {
+        Error::Action { kind, .. }
+        | Error::Conflict { kind, .. }
+        | Error::EffectMissing { kind, .. } => kind == "command",
+        Error::CannotRollBack { source } => matches!(source, context::Error::Program { .. }),
+        _ => false,
+    }
+}
+
+/// Returns the name of the pause at which the run has stopped.
+fn find_open_pause<'a>(engine: &'a Engine<'_>, error: &Error) -> Option<&'a str> {
+    let state = engine.state();
+    let next = engine
+        .plan
+        .list_with_last_hooks()
+        .find(|it| !it.is_done(&state))?;
+    let Error::Unanswered { confirmation, .. } = error else {
+        return None;
+    };
+    let is_asked = next.inner.asks(&engine.ctx)?.1 == *confirmation;
+    next.inner
+        .approval_name()
+        .filter(|_| is_asked && *confirmation == Confirmation::InPerson)
 }
 
 /// Returns the commands for data that a reseed would abandon: give it up, or migrate it.

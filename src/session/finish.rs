@@ -11,6 +11,7 @@ use super::members::{
     observe_closed_services, observe_service,
 };
 use super::next_command::continue_command;
+use super::outcome::{choose_exit, find_is_served, find_outcome, is_fault, run_on_failure};
 use super::rehearsal::finish_rehearsal;
 use super::signals::count_signals;
 use super::{
@@ -193,9 +194,14 @@ impl RunSession {
                     }
                     _ => BTreeMap::new(),
                 };
+                let has_failed = self.read_state(has_harmed_clients);
+                if has_failed {
+                    let why = "the run has ended, but clients lack a mount, a write or an address";
+                    run_on_failure(engine, why, None).await;
+                }
                 let summarize = |state: &State| summarize(engine.plan, state, path, facts);
                 self.read_state(|state| show(&Event::Summary(summarize(state))));
-                if self.read_state(has_harmed_clients) {
+                if has_failed {
                     return Ok(Exit::Failed);
                 }
             }
@@ -235,6 +241,19 @@ impl RunSession {
                 let inputs = self.read_state(|state| self.unrecorded_inputs(Some(state)));
                 let resume = continue_command(&self.repeat_command(), &inputs);
                 let resume = self.target.flags.command(&resume);
+                let expected =
+                    self.read_state(|state| baoctl_engine::estimate_outage(engine.plan, state));
+                show(&Event::Reached {
+                    step: step.clone(),
+                    expected,
+                });
+                let is_ahead = self.read_state(State::outage_started_at).is_none();
+                if let Some(estimate) = expected.filter(|_| is_ahead) {
+                    note(
+                        Level::Info,
+                        format!("estimated outage: {:.1} s", estimate.seconds),
+                    );
+                }
                 // A rehearsal has no clients.
                 if self.mode == Mode::Live && self.read_state(State::is_in_outage) {
                     let message = format!(
@@ -254,18 +273,30 @@ impl RunSession {
     /// Shows the failure and records it, unless the command changes nothing.
     async fn show_failure(&self, engine: &Engine<'_>, error: &Error) -> Exit {
         let members = self.observe_service(engine).await;
-        let (mut failure, exit) = describe_failure(self, engine, self.state().as_deref(), error);
+        let (mut failure, mut exit) =
+            describe_failure(self, engine, self.state().as_deref(), error);
+        let (plan, mut reach) = (self.plan_of_run(engine), (Ok(Vec::new()), false));
         let is_followed = self.chain.list_finished_after(self.run).next().is_some();
         if is_followed && matches!(self.command, RunCommand::CleanUp { .. }) {
             // The journal of this run does not know who serves today.
             failure.changed = "the servers are as the later runs left them".into();
         } else if !members.is_empty() {
-            let plan = self.plan_of_run(engine);
             let follows = has_leader_elsewhere(&engine.ctx, &members).await;
             let closed = observe_closed_services(engine.ctx.platform.as_ref()).await;
             let lines =
                 self.read_state(|state| describe_service(&plan, state, &members, &closed, follows));
             failure.changed = lines.join("; ");
+            reach = (closed, follows);
+        }
+        let state = self.state().unwrap_or_default();
+        let is_served = find_is_served(&plan, &state, &members, (&reach.0, reach.1));
+        let outcome = find_outcome(&plan, &state, is_served);
+        if exit == Exit::Failed {
+            exit = choose_exit(&self.command, error, outcome);
+        }
+        (failure.outcome, failure.exit_code) = (Some(outcome), exit.code());
+        if is_fault(error) && !self.command.is_dry_run() {
+            run_on_failure(engine, &failure.message, is_served).await;
         }
         let is_of_servers = matches!(
             error.remedy(),
@@ -303,6 +334,7 @@ impl RunSession {
 pub(crate) fn show_error(host: &Host, error: CommandError) -> Exit {
     host.observe(&Event::Failed(Failure {
         needs_rollback: false,
+        outcome: None,
         step: None,
         message: error.message,
         checks: Vec::new(),

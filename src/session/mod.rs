@@ -19,6 +19,7 @@ mod last_keys;
 mod lost_journal;
 mod members;
 mod next_command;
+mod outcome;
 mod rehearsal;
 mod run;
 mod runbook;
@@ -43,6 +44,7 @@ pub(crate) use members::{
 };
 pub use rehearsal::{KEEP, show_action};
 pub use run::{RunCommand, RunIo, RunOptions, RunSession};
+pub(crate) use runbook::AFTER_BAD_RUNBOOK;
 pub use runbook::{load as load_runbook, load_recorded, load_runbook_of, recorded_voters};
 pub use serving::{blocks_new_run, describe_changes};
 pub use signals::stop_on_signal;

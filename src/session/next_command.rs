@@ -43,7 +43,12 @@ pub(super) fn replace_runbook(runbook: &Loaded, name: &str) -> Option<Loaded> {
 
 /// Returns the command that starts the same run again.
 pub(super) fn start_command(runbook: &Loaded, inputs: &RunInputs) -> String {
-    let command = operation::of(&runbook.runbook).profile().command;
+    let profile = operation::of(&runbook.runbook).profile();
+    if let Some(file) = runbook.file.as_ref().filter(|_| profile.marker.is_none()) {
+        let flags = inputs.format_flags(Printed::Always);
+        return format!("runbook run {}{flags}", quote(&file.to_string_lossy()));
+    }
+    let command = profile.command;
     let cluster = inputs.cluster_address.as_ref();
     let file = inputs
         .snapshot

@@ -1,5 +1,6 @@
 //! A run of a runbook on a target: its options, journal and engine.
 
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -17,7 +18,7 @@ use baoctl_core::event::{Fanout, Observer, Operator};
 use baoctl_core::journal::{self, Header, Journal, Record, RunbookText, State};
 use baoctl_core::model::{Mode, RemoteCaller};
 use baoctl_engine::{
-    Engine, ExecutionPlan, Interrupt, JournalReplicator, RollbackOptions, RunOutcome,
+    Engine, ExecutionPlan, GivenAnswers, Interrupt, JournalReplicator, RollbackOptions, RunOutcome,
     SharedJournal, StepRange, lock_journal,
 };
 
@@ -41,6 +42,10 @@ pub struct RunOptions {
     pub no_sops_file: bool,
     /// Continue with a runbook that was edited after the run started.
     pub accept_changed_runbook: bool,
+    /// The new place of the runbook's file.
+    pub moved_runbook: Option<PathBuf>,
+    /// Answers for programs and pauses.
+    pub answers: GivenAnswers,
     /// Answers questions about changes that can be rolled back.
     pub yes: bool,
     /// Answers questions about outages, by the name of the namespace.
@@ -189,7 +194,9 @@ impl RunSession {
         }
         if command == RunCommand::Resume {
             let recorded = journal.state().runbook();
-            let is_edited = recorded.is_some_and(|text| text.sha256 != session.runbook.sha256);
+            let is_edited = recorded.is_some_and(|text| {
+                (&text.sha256, &text.file) != (&session.runbook.sha256, &session.runbook.file)
+            });
             let edited = is_edited.then(|| RunbookText::from(&session.runbook));
             journal.append(Record::resumed(
                 crate::VERSION,
@@ -257,6 +264,7 @@ impl RunSession {
             replicator: self.replicator.clone(),
             safeguards: &ClusterSafeguards,
             operator: io.operator.clone(),
+            answers: self.options.answers.clone(),
             interrupt: io.interrupt.clone(),
             confirmation_name: self.target.platform.target().namespace,
             version: crate::VERSION,

@@ -1,10 +1,14 @@
 //! Loads the runbook of a run: the named one, or the one in the journal.
 
-use super::{Exit, OpenTarget, OrExit, Result};
+use super::{Exit, OpenTarget, OrExit, Result, RunOptions};
 use baoctl_actions::operation::{self, RunKind};
 use baoctl_actions::runbook::{self, Loaded};
 use baoctl_core::journal::{RunbookText, State};
 use baoctl_core::model::quote;
+
+/// The commands that help with a runbook that is refused.
+pub(crate) const AFTER_BAD_RUNBOOK: [&str; 2] =
+    ["baoctl runbook list", "baoctl runbook validate FILE"];
 
 /// Loads the named runbook, or the default one. A runbook of another kind is refused with its own command.
 pub fn load_runbook_of(kind: RunKind, name_or_file: Option<&str>) -> Result<Loaded> {
@@ -28,8 +32,7 @@ pub fn load_runbook_of(kind: RunKind, name_or_file: Option<&str>) -> Result<Load
 
 /// Loads a runbook by its built-in name or its file.
 pub fn load(name_or_file: &str) -> Result<Loaded> {
-    let next = ["baoctl runbook list", "baoctl runbook validate FILE"];
-    Loaded::resolve(name_or_file).or_exit(Exit::Usage, &next)
+    Loaded::resolve(name_or_file).or_exit(Exit::Usage, &AFTER_BAD_RUNBOOK)
 }
 
 /// Loads the runbook of a journal, as it was when the run started.
@@ -41,6 +44,51 @@ pub fn load_recorded(recorded: &RunbookText) -> Result<Loaded> {
 pub fn recorded_voters(state: &State) -> Option<u32> {
     let loaded = Loaded::recorded(state.runbook()?).ok()?;
     Some(loaded.runbook.replicas)
+}
+
+/// Returns the record of a runbook with the place that `--runbook` gives its file.
+pub(super) fn move_file(
+    recorded: &RunbookText,
+    options: &RunOptions,
+    target: &OpenTarget,
+) -> Result<RunbookText> {
+    if options.moved_runbook.is_some() && recorded.file.is_none() {
+        let why = format!(
+            "the run follows the built-in runbook `{}`, which has no file",
+            recorded.name
+        );
+        return Err(target.error(Exit::Usage, why, &["status"]));
+    }
+    Ok(RunbookText {
+        file: options
+            .moved_runbook
+            .clone()
+            .or_else(|| recorded.file.clone()),
+        ..recorded.clone()
+    })
+}
+
+/// Refuses an `--approve` that names no pause of the runbook.
+pub(super) fn check_approvals(loaded: &Loaded, options: &RunOptions) -> Result<()> {
+    let all = loaded.runbook.list_actions();
+    let names: Vec<&str> = all.iter().filter_map(|it| it.action.pause_name()).collect();
+    let Some(given) = options
+        .answers
+        .approved
+        .iter()
+        .find(|it| !names.contains(&it.as_str()))
+    else {
+        return Ok(());
+    };
+    let why = format!(
+        "--approve: the runbook `{}` has no pause with the name `{given}`",
+        loaded.runbook.name
+    );
+    let next = match names[..] {
+        [] => "the same command without --approve".to_owned(),
+        _ => format!("the same command with --approve {}", names.join(", or ")),
+    };
+    Exit::Usage.refuse(why, next)
 }
 
 /// Loads the runbook of a resumed run: the recorded one, or an accepted edit.

@@ -12,7 +12,7 @@ use super::guard::{
     check_command, check_journal_unlocked, check_max_outage, check_range, check_reseed_flags,
     check_target, copied_run, find_copied_run, journal_error, lock_run_dir,
 };
-use super::runbook::{load_for_resume, load_recorded};
+use super::runbook::{check_approvals, load_for_resume, load_recorded, move_file};
 use super::{
     CommandError, Exit, OpenTarget, OrExit, Result, RunCommand, RunIo, RunOptions, RunSession,
     last_keys,
@@ -34,6 +34,7 @@ impl RunSession {
         mode: Mode,
         options: RunOptions,
     ) -> Result<Self> {
+        check_approvals(&runbook, &options)?;
         copied_run(&target)?;
         Box::pin(super::check_journal_is_not_lost(&target)).await?;
         let mut chain = Chain::of(&target).await?;
@@ -246,13 +247,14 @@ fn choose_runbook<'a>(
         command,
     )?;
     check_command(command, state, target)?;
-    let recorded = state.runbook().unwrap_or(&header.runbook);
+    let recorded = &move_file(state.runbook().unwrap_or(&header.runbook), options, target)?;
     if *command != RunCommand::Resume {
         // A rollback undoes what was done, even if the file was edited since.
         return Ok((load_recorded(recorded)?, header));
     }
     let runbook = load_for_resume(recorded, state, options.accept_changed_runbook, target)?;
     check_range(&runbook, &options.range, Some(state))?;
+    check_approvals(&runbook, options)?;
     check_kind(&runbook, &load_recorded(recorded)?)?;
     let plan = crate::plan::of_runbook(&runbook.runbook);
     check_max_outage(&plan, state, options, target)?;

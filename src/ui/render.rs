@@ -252,8 +252,11 @@ impl Renderer {
             | Event::Waiting { .. }
             | Event::Retry { .. }
             | Event::ActionFinished { .. } => return self.render_action(event),
-            // Questions are asked on stderr.
-            Event::Asked { .. } | Event::Answered { .. } | Event::Exited { .. } => return vec![],
+            // Questions are asked on stderr, and a note says where a run has stopped.
+            Event::Asked { .. }
+            | Event::Answered { .. }
+            | Event::Reached { .. }
+            | Event::Exited { .. } => return vec![],
         };
         vec![line]
     }

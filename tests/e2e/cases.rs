@@ -85,6 +85,7 @@ pub const SHARED: &[Case] = cases![
     guard::old_values_fail_and_the_saved_ones_deploy,
     helm::full_refused_write_is_found_or_rolled_back,
     helm::full_rollback_serves_clients_while_helm_fails,
+    pipeline::full_jobs_without_a_common_directory_finish_a_cutover_and_an_upgrade_with_hooks,
     init_container::full_deployment_that_2_7_has_stopped_moves_by_the_init_containers_of_the_guide,
     keep_writes::full_kept_writes_have_new_keys_and_need_the_seal_of_the_old_release,
     keep_writes::full_kept_writes_reach_pebbledb,

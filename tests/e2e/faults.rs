@@ -205,7 +205,7 @@ pub fn full_follower_that_took_a_key_written_back_is_replaced() -> Figures {
         let log = cluster().try_kubectl(&log);
         log.is_some_and(|log| log.contains("error decrypting challenge"))
     });
-    let output = release.run_without_rollback(&RESUME).expect(1);
+    let output = release.run_without_rollback(&RESUME).expect(9);
     assert!(output.text.contains("empty the field"), "{}", output.text);
     set("");
     let output = release.run(&release.with_consent(&RESUME));

@@ -256,7 +256,7 @@ pub fn full_refused_write_is_found_or_rolled_back() -> Figures {
         "{}",
         failed.text
     );
-    failed.expect(1);
+    failed.expect(10);
     expect_rolled_back(&release);
     Figures::default()
 }

@@ -36,6 +36,7 @@ mod operator;
 mod other_storages;
 mod other_systems;
 mod own_volume;
+mod pipeline;
 mod platform;
 mod reading_client;
 mod release;

@@ -43,7 +43,7 @@ pub fn full_custom_runbook_rolls_back_after_max_outage() -> Figures {
             cluster().fault(&["apiserver", "restart"]);
         }
     });
-    let output = output.expect(1);
+    let output = output.expect(10);
     for words in ["exceeds --max-outage 45", "The run is rolled back"] {
         assert!(output.text.contains(words), "{}", output.text);
     }
@@ -62,7 +62,7 @@ pub fn full_server_that_keeps_exiting_is_rolled_back_at_once() -> Figures {
             release.kubectl(&["patch", "serviceaccount", "openbao", "-p", patch]);
         }
     });
-    let output = output.expect(1);
+    let output = output.expect(10);
     for words in [
         "exited twice with code 1",
         "serviceaccount/token: no such file",

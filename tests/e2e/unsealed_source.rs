@@ -80,7 +80,7 @@ pub fn full_write_to_a_source_that_others_unsealed_survives() -> Figures {
                 release.health_status(&source) == Some(503)
             });
         }
-        let refused = release.run(&release.with_consent(&RESUME)).expect(1);
+        let refused = release.run(&release.with_consent(&RESUME)).expect(10);
         assert!(refused.text.contains(why), "{}", refused.text);
         // Without a terminal, the run has rolled back by itself.
         release.expect_write_survived(&written);
@@ -124,7 +124,9 @@ pub fn full_unsealed_source_keeps_its_clients_or_the_closed_services_are_named()
         release.pause_before(nine_steps, "switch", action);
         let written = json!({"before": action});
         release.unseal_source_and_write(&share, &written);
-        let refused = release.run_without_rollback(&RESUME).expect(1);
+        let refused = release
+            .run_without_rollback(&RESUME)
+            .expect(if is_served { 1 } else { 9 });
         let why = format!("{action}: openbao-0 was unsealed during the run");
         assert!(refused.text.contains(&why), "{}", refused.text);
         let pods = [

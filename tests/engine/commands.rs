@@ -163,10 +163,10 @@ fn command_with_check_runs_once_despite_crash_at_any_point() {
     });
 }
 
-/// Without a check the effect of the command is unknown. A no changes nothing.
+/// The record of its end is lost with the machine: then its effect is unknown. A no changes nothing.
 #[test]
-fn interrupted_command_without_check_asks_before_running_again() {
-    for agreed in [false, true] {
+fn interrupted_command_without_check_runs_again_only_without_its_record_and_after_a_question() {
+    for (has_record, agreed) in [(true, false), (false, false), (false, true)] {
         let own = CustomRunbook::command(BARE);
         let mut lab = own.short();
         lab.consent = Consent::NotToRedo;
@@ -181,6 +181,12 @@ fn interrupted_command_without_check_asks_before_running_again() {
             let crash = Arc::new(Faults::at(point.unwrap(), Fault::Crash));
             assert!(matches!(lab.process(&crash).await, ProcessEnd::Killed));
         });
+        if has_record {
+            assert_eq!(run_process(&lab).message(), "Reached(\"own\")");
+            assert_eq!(own.lines("acted").len(), 1);
+            continue;
+        }
+        std::fs::remove_file(lab.journal_path().with_file_name("commands/own-0.process")).unwrap();
         if agreed {
             lab.consent = Consent::Always;
         }

@@ -12,6 +12,7 @@ mod cleanup;
 mod commands;
 mod crashes;
 mod exact;
+mod hooks;
 mod journal_copy;
 mod keep_writes;
 mod key_files;

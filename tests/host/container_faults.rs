@@ -223,7 +223,7 @@ fn container_that_ends_again_and_again_in_the_outage_is_rolled_back_at_once() {
         &[&volume, &entrypoint, "--restart=always"],
     );
     let words = ["migrate-raft", "--max-outage=1h"];
-    files.assert_ends(&server, &words, 1, &["no licence for Raft"]);
+    files.assert_ends(&server, &words, 10, &["no licence for Raft"]);
     assert_eq!(files.read(&server), "kept\nfile\n");
     assert_eq!(read_config(&files), CONFIG);
 }
@@ -301,7 +301,7 @@ exec podman "$@"
     let migrate = files.command(&server, &["migrate-raft"]);
     assert_ends(
         &[vec!["env".to_owned(), path], migrate].concat(),
-        1,
+        10,
         &["was restarted after it was sealed", "rolled back"],
     );
     assert_eq!(files.read(&server), "kept\nfile\n");
@@ -324,7 +324,7 @@ fn full_container_keeps_its_data_whenever_an_unknown_supervisor_starts_it() {
         assert!(said.contains("0 missing, 0 unexplained"), "{said}");
         assert_eq!(files.read(&server), "kept\nraft\n");
     } else {
-        assert!(code == 1 && said.contains("rolled back"), "{code}: {said}");
+        assert!(code == 10 && said.contains("rolled back"), "{code}: {said}");
         assert_eq!(files.read(&server), "kept\nfile\n");
         assert_eq!(read_config(&files), CONFIG);
     }

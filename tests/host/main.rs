@@ -10,6 +10,7 @@ mod container;
 mod container_faults;
 mod docker;
 mod guide;
+mod hooks;
 mod keep_writes;
 mod machine;
 mod next_start;

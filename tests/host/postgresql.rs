@@ -145,7 +145,7 @@ fn full_unit_on_postgresql_moves_to_raft_and_back() {
         "uses postgresql storage",
     );
     query(&host, include_str!("../cluster/noise.sql"));
-    assert_says(&host, &RESUME, 1, "changed after it was copied");
+    assert_says(&host, &RESUME, 10, "changed after it was copied");
     query(
         &host,
         "drop function noise cascade; delete from openbao_kv_store where key = 'noise'",
@@ -228,7 +228,7 @@ fn full_rows_that_the_copy_lacks_fail_the_run_and_few_connections_are_enough() {
         &host,
         "insert into openbao_kv_store values ('/', '/sys/', 'late/', 'x')",
     );
-    assert_says(&host, &RESUME, 1, "rows, but its copy has");
+    assert_says(&host, &RESUME, 10, "rows, but its copy has");
     assert_serves(&host, "postgresql");
     query(&host, "delete from openbao_kv_store where key = 'late/'");
     // Since its restart, the server logs in with that role too.

@@ -122,7 +122,7 @@ fn trial_unit_is_like_the_real_one_and_read_only_configuration_stops_no_rollback
     host.shell("! (ls /run /run/systemd/system /var/lib; systemctl --all) | grep baoctl-trial");
 
     host.shell(read_only);
-    baoctl(&host, "resume", 1, &["Read-only", "rolled back"]);
+    baoctl(&host, "resume", 10, &["Read-only", "rolled back"]);
     assert_serves(&host, "file");
 }
 

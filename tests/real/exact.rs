@@ -70,7 +70,7 @@ fn copy_without_the_key_of_a_ca_fails_and_rolls_back_without_loss() {
     call(&target, "POST", "shop/root/generate/internal", &root);
     let output = target.run(&[&MIGRATE[..], &OFFLINE].concat());
     output
-        .expect_code(1)
+        .expect_code(10)
         .expect_words(&["missing in shop/ (pki)", "all changes are rolled back"]);
     assert!(!wait(target.platform().volume(FIRST)).unwrap().raft_files);
     assert_back(&target);
@@ -89,7 +89,7 @@ fn lost_secrets_fail_the_run_and_deleted_ones_are_reported_by_mount() {
     each_secret("POST");
     let output = target.run(&[&MIGRATE[..], &OFFLINE, &["--no-rollback"]].concat());
     output
-        .expect_code(1)
+        .expect_code(9)
         .expect_words(&["25 missing in shop/ (kv)"]);
 
     damage_copy(&target, "true");
@@ -134,7 +134,7 @@ fn any_dropped_or_altered_entry_of_a_migrated_store_is_named() {
         damage_copy(&target, &format!("{command} '{path}'"));
         let named = format!("{} {how}", path_to_key(&path).unwrap().unwrap());
         let output = target.run(&[&RESUME[..], &["--no-rollback"]].concat());
-        output.expect_code(1).expect_words(&[&named]);
+        output.expect_code(9).expect_words(&[&named]);
         Ok(())
     });
     tried.unwrap();

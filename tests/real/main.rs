@@ -15,6 +15,7 @@ mod elections;
 mod exact;
 mod faults;
 mod health;
+mod hooks;
 mod inputs;
 mod interview;
 mod isolation;

@@ -80,7 +80,7 @@ fn full_resume_rolls_back_when_the_outage_has_exceeded_max_outage() {
             assert_eq!(run.end(), -SIGKILL);
             target
                 .run(&with(&RESUME, &["--max-outage", "100ms"]))
-                .expect_code(1)
+                .expect_code(10)
                 .expect_words(&["exceeds --max-outage 0.1s", "The run is rolled back"]);
             assert_back(&target, &before);
             target.run(&["report"]).expect_code(0).expect_words(&[

@@ -212,7 +212,7 @@ fn namespace_that_a_client_adds_after_the_checks_is_rolled_back_and_leads_to_a_n
     call(&target, "POST", "sys/namespaces/late", &json!({}));
     let failed = target.run(&[&RESUME[..], &["--json"]].concat());
     failed
-        .expect_code(1)
+        .expect_code(10)
         .expect_words(&["created after the preflight checks", "rolled back"]);
     let next = failed.events().pop().unwrap()["next"].to_string();
     assert!(next.starts_with(r#"["baoctl migrate-raft"#), "{next}");

@@ -82,7 +82,7 @@ fn server_that_exits_is_rolled_back_and_the_suggested_command_repeats_the_run() 
     let own = ["--keys-file", &keys, "--max-outage", "1h"];
     let failed = target.run(&[&MIGRATE[..], &SINGLE, &own].concat());
     failed
-        .expect_code(1)
+        .expect_code(10)
         .expect_words(&["did not start", "all changes are rolled back"]);
     type_command(&find_next(&failed, " status "), "").expect_code(0);
     install(&target, &work::bao());
@@ -129,7 +129,7 @@ fn plain_rollback_follows_an_unseal_that_failed() {
     let target = source();
     edit_at_start(&target, "/^cluster_addr/s/127.0.0.1/0.0.0.0/");
     let failed = target.run(&[&MIGRATE[..], &SINGLE, &["--no-rollback"]].concat());
-    failed.expect_code(1).expect_words(&["migrate: unseal: "]);
+    failed.expect_code(9).expect_words(&["migrate: unseal: "]);
     type_command(&find_next(&failed, " rollback "), CONSENT).expect_code(0);
     assert_back(&target);
 }
@@ -160,7 +160,7 @@ fn certificate_error_ends_the_wait_for_the_followers() {
     signal(leader.id().try_into().unwrap(), SIGTERM);
     leader.wait().unwrap();
     failed
-        .expect_code(1)
+        .expect_code(10)
         .expect_words(&["cannot join, because TLS", "x509: "]);
     assert_back(&target);
 }

@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::PermissionsExt;
 
-use crate::target::{MIGRATE, TestTarget, assert_whole, baoctl, soon};
+use crate::target::{MIGRATE, TestTarget, assert_whole, baoctl};
 use serde_json::Value;
 
 const ASK: &str = "Has the change board agreed to the outage?";
@@ -16,7 +16,7 @@ fn change_records(target: &TestTarget) -> Vec<String> {
 }
 
 fn printed(target: &TestTarget) -> String {
-    let file = target.work().join("run/commands/announce-0.log");
+    let file = target.work().join("run/commands/test-keys-5000.log");
     assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o600);
     std::fs::read_to_string(file).unwrap()
 }
@@ -33,7 +33,13 @@ fn records(target: &TestTarget) -> Vec<Value> {
 fn custom_runbook_runs_its_program_once_and_asks_its_question() {
     let target = TestTarget::new();
     let book = target.example();
-    let args = ["rehearse", "--json", "--entries", "200", "--runbook"];
+    let args = [
+        "rehearse",
+        "--json",
+        "--run-programs",
+        "--entries=200",
+        "--runbook",
+    ];
     let output = target.run(&[&args[..], &[book.to_str().unwrap()]].concat());
     output.expect_code(0);
     assert_whole(&output.summary());
@@ -70,16 +76,14 @@ fn custom_runbook_runs_its_program_once_and_asks_its_question() {
 }
 
 #[test]
-fn pause_needs_a_terminal_and_rollback_undoes_the_program() {
+fn pause_needs_an_answer_and_rollback_undoes_the_program() {
     let target = TestTarget::with_source(&["--entries", "50"]);
     let book = target.example();
     let output = target.run(&[&MIGRATE[..], &["--runbook", book.to_str().unwrap()]].concat());
     output.expect_code(3).expect_words(&[
         ASK,
-        "no flag answers this",
         "Commands of the runbook may have changed more",
-        "baoctl resume",
-        "at a terminal",
+        "/work --approve change-board",
     ]);
     assert_eq!(change_records(&target).len(), 1);
     let again = target.run(&["migrate-raft", "--platform", "local", "--yes"]);
@@ -109,58 +113,6 @@ fn missing_program_of_a_custom_runbook_is_found_before_any_change() {
     assert!(records(&target).iter().all(|it| it["record"] != "intent"));
 }
 
-/// The program survives the killed run, and its log has its process id.
-#[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
-fn resume_after_kill_asks_before_it_repeats_a_program() {
-    let target = TestTarget::new();
-    let book = target.example();
-    let text = std::fs::read_to_string(&book).unwrap();
-    let slow = text
-        .replace(
-            "run: [./change-record.sh, open]",
-            "run: [sh, -c, 'echo began >>began; sleep 8']",
-        )
-        .replace("          check: [./change-record.sh, is-open]\n", "");
-    std::fs::write(&book, slow).unwrap();
-    let began = || {
-        let text = std::fs::read_to_string(target.path("books/began")).unwrap_or_default();
-        text.lines().count()
-    };
-    let args = [
-        "rehearse",
-        "--entries",
-        "50",
-        "--until",
-        "announce",
-        "--runbook",
-    ];
-    let run = target.start(&[&args[..], &[book.to_str().unwrap()]].concat());
-    soon("the program and its id", || {
-        began() == 1 && printed(&target).contains("process ")
-    });
-    run.signal(9);
-    assert_eq!(run.end(), -9);
-    let head = printed(&target);
-    let pid = head
-        .split("process ")
-        .nth(1)
-        .unwrap()
-        .split(':')
-        .next()
-        .unwrap();
-    assert!(std::path::Path::new("/proc").join(pid).exists(), "{head}");
-
-    target
-        .run(&["resume", "--until", "announce"])
-        .expect_code(0);
-    assert_eq!(began(), 2);
-    let repeat = "step announce: repeat `command` after an earlier try?";
-    let records = records(&target);
-    let asked = records.iter().filter(|it| it["question"] == repeat);
-    assert_eq!(asked.count(), 1);
-}
-
 const BACK_UP: &str = "version: 1
 name: back-up
 title: Back up and ship
@@ -187,11 +139,15 @@ fn runbook_without_a_migration_runs_before_and_after_one() {
     target.run(&["check", "--runbook", book]).expect_code(0);
     let back_up = || target.run(&["migrate-raft", "--yes", "--runbook", book]);
     let process = target.pid("openbao-0");
-    for _ in 0..2 {
-        back_up()
+    for output in [back_up(), target.run(&["runbook", "run", book, "--yes"])] {
+        output
             .expect_code(0)
             .expect_words(&["backup.tar", "no outage"]);
     }
+    let refused = target.run(&["runbook", "run", target.example().to_str().unwrap()]);
+    refused
+        .expect_code(2)
+        .expect_words(&["baoctl migrate-raft --runbook"]);
     assert!(shipped.exists());
     target
         .run(&["rollback", "--yes"])

@@ -85,7 +85,7 @@ fn stopped_source_is_never_reported_as_serving() {
     let target = TestTarget::until("test-keys", &[]);
     wait(target.platform().kill_now("openbao-0")).unwrap();
     let but = "but openbao-0 is down now: clients are not served until it runs and is unsealed";
-    target.run(&RESUME).expect_code(1).expect_words(&[
+    target.run(&RESUME).expect_code(9).expect_words(&[
         "is down: start and unseal it first, while its hook still has the key",
         but,
     ]);

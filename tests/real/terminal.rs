@@ -156,7 +156,7 @@ fn ctrl_c_stops_after_the_running_action_and_shows_resume() {
 fn pause_is_asked_at_the_terminal_only_until_it_is_answered() {
     let target = TestTarget::with_source(&["--entries", "50"]);
     let book = target.example();
-    let (book, until) = (book.to_str().unwrap(), ["--until", "agree"]);
+    let (book, until) = (book.to_str().unwrap(), ["--until", "test-keys"]);
     let args = [
         "migrate-raft",
         "--platform",
@@ -171,9 +171,9 @@ fn pause_is_asked_at_the_terminal_only_until_it_is_answered() {
     let at = session.expect(at, "Has the change board agreed to the outage?");
     let at = session.expect(at, "[y/N]");
     session.answer("n");
-    session.expect(at, "you declined the step `agree`");
+    session.expect(at, "you declined the step `test-keys`");
     assert_eq!(session.end(), 3);
-    let resume = ["resume", "--yes", "--until", "agree"];
+    let resume = ["resume", "--yes", "--until", "test-keys"];
     let mut session = start_session(&target, &resume);
     session.expect(0, "[y/N]");
     // Twice is as good as a choice.
@@ -188,7 +188,7 @@ fn pause_is_asked_at_the_terminal_only_until_it_is_answered() {
             session.expect(0, "[y/N]");
             session.answer("y");
         }
-        session.expect(0, "stopped after step `agree` (--until)");
+        session.expect(0, "stopped after step `test-keys` (--until)");
         assert!(!answered || !session.output().contains("[y/N]"));
         assert_eq!(session.end(), 0);
     }

@@ -346,7 +346,7 @@ fn change_of_the_data_directory_after_its_copy_is_detected() {
     fs::remove_file(target.work().join("run/final.snap")).unwrap();
     target
         .run(&[&RESUME[..], &["--no-rollback"]].concat())
-        .expect_code(1)
+        .expect_code(9)
         .expect_words(&["after the seal. Nothing was copied"]);
     fs::write(&victim, file).unwrap();
     assert_whole(&target.finish());

@@ -145,6 +145,7 @@ fn every_event() -> Vec<Event> {
         },
         Event::Failed(Failure {
             needs_rollback: false,
+            outcome: None,
             step: Some(step()),
             message: "no".to_owned(),
             checks: vec![full()],

@@ -450,6 +450,7 @@ async fn fail(output: &Output) {
     pause(300).await;
     say(Event::Failed(Failure {
 needs_rollback: false,
+outcome: None,
         step: Some("join".to_owned()),
         checks: Vec::new(),
         message: "openbao-1 did not join within 2 min: port 8201 of openbao-0 is not reachable from it".to_owned(),

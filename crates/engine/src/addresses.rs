@@ -66,6 +66,7 @@ impl Engine<'_> {
             Service::OtherCluster if ctx.state.is_in_outage() => TestedAddresses::default(),
             _ => test_recorded(&ctx).await,
         };
+        Box::pin(self.run_after_rollback()).await?;
         self.record_with(Record::RolledBack, &tested)
     }
 

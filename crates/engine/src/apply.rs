@@ -68,7 +68,9 @@ impl Engine<'_> {
         action: &StepAction,
         ctx: Context,
     ) -> Result<StepOutcome> {
-        show_waits(ctx.meter.clone(), Box::pin(self.try_action(action, ctx))).await
+        let started = Instant::now();
+        let ended = show_waits(ctx.meter.clone(), Box::pin(self.try_action(action, ctx))).await;
+        ended.or_else(|error| self.pass_if_optional(action, error, started))
     }
 
     async fn try_action(&self, action: &StepAction, mut ctx: Context) -> Result<StepOutcome> {
@@ -305,7 +307,7 @@ impl Engine<'_> {
     }
 
     /// Shows and records the result of an action.
-    fn finish_action(
+    pub(super) fn finish_action(
         &self,
         action: &StepAction,
         status: ActionStatus,

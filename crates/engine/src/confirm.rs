@@ -307,7 +307,15 @@ impl Engine<'_> {
         if state.is_confirmed(&action.step, text) {
             return Ok(());
         }
-        let question = action.question(text, self.describe_wait(), confirmation);
+        let mut question = action.question(text, self.describe_wait(), confirmation);
+        if self.approve_by_name(action, &question)? {
+            return Ok(());
+        }
+        let flag = action
+            .inner
+            .approval_name()
+            .map(|it| format!("`--approve {it}` answers it"));
+        question.consequences.extend(flag);
         self.ask(question).await
     }
 

@@ -29,7 +29,19 @@ pub struct ExecutionPlan {
     pub after_run: Vec<ClosingAction>,
     /// The actions whose undo follows the last undo of a rollback, in order.
     pub after_rollback: Vec<ClosingAction>,
+    /// The operator's programs outside the steps.
+    pub hooks: OuterHooks,
     operation: &'static dyn Operation,
+}
+
+/// The operator's programs that run outside the steps.
+#[derive(Default)]
+pub struct OuterHooks {
+    /// Those before the outage of a rollback.
+    pub before_outage: Vec<StepAction>,
+    /// Those after it.
+    pub after_outage: Vec<StepAction>,
+    pub on_failure: Vec<StepAction>,
 }
 
 /// An action that ends a run or a rollback, if it is due by then.
@@ -80,6 +92,7 @@ impl ExecutionPlan {
             steps,
             after_run: Vec::new(),
             after_rollback: Vec::new(),
+            hooks: OuterHooks::default(),
             operation,
         }
     }
@@ -102,6 +115,13 @@ impl ExecutionPlan {
     /// Iterates over the actions of all steps.
     pub fn actions(&self) -> impl DoubleEndedIterator<Item = &StepAction> {
         self.steps.iter().flat_map(|step| &step.actions)
+    }
+
+    /// Iterates over those, and then over the operator's programs and pauses after the run.
+    pub fn list_with_last_hooks(&self) -> impl Iterator<Item = &StepAction> {
+        let last = self.after_run.iter().map(|it| &it.action);
+        self.actions()
+            .chain(last.filter(|it| it.inner.is_foreign()))
     }
 
     /// Returns the index of a step by any of its names, or an error that names the steps.

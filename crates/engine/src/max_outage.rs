@@ -85,8 +85,9 @@ impl Engine<'_> {
     /// Runs the steps. Rolls back as the operator agreed to: when the outage exceeds the limit, when an action fails in it,
     /// or when a question in it gets no answer.
     pub(super) async fn run_within_limit(&self) -> Result<RunOutcome> {
+        let mut skips = self.answers.skips;
         let why = loop {
-            let why = match self.run_steps().await {
+            let why = match self.run_steps(std::mem::take(&mut skips)).await {
                 Err(why) if self.must_roll_back(&why) => break why,
                 Err(why) if self.needs_operator(&why) => why,
                 end => return end,

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::execution_plan::{ExecutionPlan, Step, StepAction, StepRange};
 use super::meter::ActionMeter;
 use super::replicate::JournalReplicator;
-use super::{Error, Interrupt, Result, RollbackOptions, Safeguards};
+use super::{Error, GivenAnswers, Interrupt, Result, RollbackOptions, Safeguards};
 use baoctl_checks::context::Context;
 use baoctl_checks::contract::{ManualStep, Property};
 use baoctl_core::event::{Event, Level, Observer, Operator};
@@ -41,6 +41,8 @@ pub struct Engine<'plan> {
     pub observer: Arc<dyn Observer>,
     /// Answers the questions.
     pub operator: Arc<dyn Operator>,
+    /// Answers that only programs and pauses take.
+    pub answers: GivenAnswers,
     /// Stops the run.
     pub interrupt: Interrupt,
     /// The name that the operator types to confirm an outage.
@@ -93,12 +95,18 @@ impl Engine<'_> {
         .await
     }
 
-    pub(super) async fn run_steps(&self) -> Result<RunOutcome> {
+    /// Runs the steps once. With `skips` it first passes the program that has failed.
+    pub(super) async fn run_steps(&self, skips: bool) -> Result<RunOutcome> {
         if self.state().is_rolling_back() {
             return Err(Error::RollingBack);
         }
         let range = self.check_requirements().await?;
-        let repeated = Box::pin(self.withdraw_outdated()).await?;
+        let skipped = if skips {
+            self.skip_failed_program()?
+        } else {
+            None
+        };
+        let repeated = Box::pin(self.withdraw_outdated(skipped)).await?;
         let mut next = repeated.map_or(*range.start(), |it| it.min(*range.start()));
         // A dry run observes until an action would have changed something.
         let mut is_observing = true;
@@ -129,7 +137,12 @@ impl Engine<'_> {
         let state = self.state();
         let range = self.range.find_steps(self.plan, &state)?;
         let steps = &self.plan.steps[range.clone()];
-        for action in steps.iter().flat_map(|step| &step.actions) {
+        let last = self.plan.after_run.iter().map(|it| &it.action);
+        let hooks = last
+            .filter(|it| it.is_program())
+            .chain(&self.plan.hooks.on_failure);
+        let hooks = hooks.filter(|_| !state.has_ended_before());
+        for action in steps.iter().flat_map(|step| &step.actions).chain(hooks) {
             if action.is_done(&state) {
                 continue;
             }

@@ -16,6 +16,10 @@ pub type Undo<'a> = (&'a StepAction, Vec<String>);
 impl Engine<'_> {
     /// Shows the calls of a dry run.
     pub async fn show_undos(&self, actions: Vec<Undo<'_>>) -> Result<RunOutcome> {
+        for hook in self.list_before_rollback(&actions) {
+            let calls = hook.inner.describe(&self.context(hook)).await;
+            self.show_calls(hook, calls.map_err(|source| hook.failed(source))?);
+        }
         for (action, calls) in actions {
             self.show_calls(action, calls);
         }
@@ -27,7 +31,7 @@ impl Engine<'_> {
     pub fn actions_to_undo(&self) -> Vec<Undo<'_>> {
         let state = self.state();
         let (mut left, mut is_past_undone) = (Vec::new(), false);
-        for action in self.plan.actions() {
+        for action in self.plan.list_with_last_hooks() {
             let Some(known) = state.action(&action.step, action.index) else {
                 continue;
             };
@@ -62,6 +66,12 @@ impl Engine<'_> {
                 Ok(_) if role.is_ordered() && !is_in_order && role != UndoRole::Essential => {}
                 Ok(summary) => {
                     let action = action.id();
+                    self.record(Record::Undone { action, summary })?;
+                }
+                Err(Error::Action { source, .. }) if self.may_fail_in_rollback(action) => {
+                    let (action, summary) = (action.id(), format!("its undo has failed: {source}"));
+                    self.note(Level::Warn, format!("{source}. The rollback continues"));
+                    let summary = Remark::task(summary);
                     self.record(Record::Undone { action, summary })?;
                 }
                 Err(error @ Error::Action { .. }) if role != UndoRole::Essential => {

@@ -3,17 +3,27 @@
 use super::execution_plan::StepAction;
 use super::replicate::IntentKind;
 use super::{Engine, Error, Result};
-use baoctl_checks::contract::Observation;
+use baoctl_checks::contract::{Observation, Property};
 use baoctl_core::event::Level;
 use baoctl_core::journal::Record;
 use baoctl_core::model::{ActionStatus, Impact};
 
 impl Engine<'_> {
     /// Withdraws the actions whose results are too old, and returns the first step to repeat.
-    pub(super) async fn withdraw_outdated(&self) -> Result<Option<usize>> {
+    ///
+    /// The program that this process has `skipped` stays so.
+    pub(super) async fn withdraw_outdated(
+        &self,
+        skipped: Option<&StepAction>,
+    ) -> Result<Option<usize>> {
         let mut first = None;
         for action in self.list_withdrawable() {
-            if let Some(why) = action.inner.explain_outdated(&self.context(action)) {
+            let repeats = action.details.has(Property::BeforeOutage)
+                && skipped.is_none_or(|it| it.id() != action.id());
+            let repeated = repeats.then(|| "the outage has not started".to_owned());
+            if let Some(why) =
+                repeated.or_else(|| action.inner.explain_outdated(&self.context(action)))
+            {
                 self.withdraw(action, why).await?;
                 first = self.plan.position(&action.step);
             }
@@ -60,7 +70,8 @@ impl Engine<'_> {
         }
         let has_acted = |it: &&StepAction| {
             let known = state.action(&it.step, it.index);
-            known.is_some_and(|it| it.intents > 0)
+            // Its check may have found nothing to do.
+            known.is_some_and(|known| known.intents > 0 || it.details.has(Property::BeforeOutage))
         };
         self.plan.actions().rev().filter(has_acted).collect()
     }

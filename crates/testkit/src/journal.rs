@@ -85,6 +85,7 @@ pub fn all_kinds() -> Vec<Record> {
         },
         Record::Stopped(Failure {
             needs_rollback: false,
+            outcome: None,
             step: Some("restore".into()),
             message: "restore: openbao-2 kept the data of the temporary cluster".into(),
             checks: Vec::new(),

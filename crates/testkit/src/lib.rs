@@ -11,6 +11,7 @@
 pub mod behaviour;
 pub mod commands;
 pub mod guide;
+pub mod hooks;
 pub mod journal;
 pub mod later_writes;
 pub mod package;

@@ -24,8 +24,10 @@ const OWN: [&str; 5] = [
 /// Flags that name the server and its runs.
 pub(super) const TARGET: [&str; 4] = ["unit", "container", "work-dir", "journal"];
 /// Flags about the move of the data that are no inputs of the run.
-const OPTIONS_OF_FIRST: [&str; 8] = [
+const OPTIONS_OF_FIRST: [&str; 10] = [
     "runbook",
+    "approve",
+    "approver",
     "voters",
     "from",
     "until",
@@ -34,6 +36,8 @@ const OPTIONS_OF_FIRST: [&str; 8] = [
     "seal-key-file",
     "from-directory",
 ];
+/// The commands whose `--runbook` is a new place of the file, and no choice.
+const CONTINUING: [&str; 2] = ["resume", "rollback"];
 /// Flags that only answer questions. Without them a run asks.
 pub(super) const ANSWERS: [&str; 3] = ["yes", "confirm-outage", "no-rollback"];
 /// Flags that are heeded also where there is nothing to do.
@@ -95,6 +99,8 @@ fn is_same_file(absolute: &str, given: &str) -> bool {
 /// The given flags that are meant for the machines.
 pub(super) struct GivenFlags<'a> {
     root: &'a Command,
+    /// True if their command continues a run.
+    continues: bool,
     all: Vec<Flag>,
 }
 
@@ -122,7 +128,11 @@ impl<'a> GivenFlags<'a> {
                 value,
             }));
         }
-        Self { root, all }
+        Self {
+            root,
+            continues: CONTINUING.contains(&name),
+            all,
+        }
     }
 
     /// Lists those with one of these names.
@@ -169,8 +179,10 @@ impl<'a> GivenFlags<'a> {
     }
 
     fn is_flag_of(&self, command: &str, flag: &Flag) -> bool {
+        let has_same_meaning =
+            flag.name != "runbook" || CONTINUING.contains(&command) == self.continues;
         let command = self.root.find_subcommand(command);
-        command.is_some_and(|it| has_flag(it, &flag.name))
+        has_same_meaning && command.is_some_and(|it| has_flag(it, &flag.name))
     }
 }
 

@@ -38,6 +38,13 @@ pub(in crate::cli) async fn ask_route(
             _ => return Ok(default),
         }
     };
-    add_answer(["--runbook", &route.runbook.name]);
+    let name = &route.runbook.name;
+    if flags.extension.is_some() {
+        ui::print_note(&format!(
+            "`extends: {name}` in your runbook chooses this route"
+        ));
+    } else {
+        add_answer(["--runbook", name]);
+    }
     Ok(route)
 }

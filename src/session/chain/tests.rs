@@ -22,6 +22,7 @@ fn rolling_back() -> Vec<Record> {
 fn stopped(exit_code: u8) -> Record {
     Record::Stopped(Failure {
         needs_rollback: false,
+        outcome: None,
         step: None,
         message: String::new(),
         checks: Vec::new(),

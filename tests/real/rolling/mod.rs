@@ -34,7 +34,7 @@ use crate::work;
 const YES: [&str; 3] = ["--yes", "--confirm-outage", WORD];
 
 /// Runs a command, and answers its questions.
-fn run(target: &TestTarget, args: &[&str]) -> CommandOutput {
+pub fn run(target: &TestTarget, args: &[&str]) -> CommandOutput {
     target.run(&[args, &YES].concat())
 }
 
@@ -43,7 +43,7 @@ fn clean_up(target: &TestTarget) {
 }
 
 /// Creates a cluster with one unseal share. [`install`] changes its program.
-fn cluster(voters: &str) -> TestTarget {
+pub fn cluster(voters: &str) -> TestTarget {
     cluster_with(voters, &[])
 }
 
@@ -66,7 +66,7 @@ fn cluster_with(voters: &str, flags: &[&str]) -> TestTarget {
 }
 
 /// Replaces the program, as a package does: running servers keep theirs.
-fn install(target: &TestTarget, version: &str) {
+pub fn install(target: &TestTarget, version: &str) {
     let program = format!(
         "bao={}/.cache/bao/{version}/bao",
         env!("CARGO_MANIFEST_DIR")

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 use super::ActionSpec;
 use super::prelude::*;
-use super::support::program::{output_path, quote_command, run_program};
+use super::support::program::{Program, Role, await_earlier, output_path, quote_command};
+use baoctl_core::model::Mode;
 use baoctl_core::program::find_program;
 
 /// See [`super::ActionSpec::Command`].
@@ -23,6 +24,8 @@ pub struct Command {
     pub undo: Vec<String>,
     /// Time limit of each of them.
     pub limit: Duration,
+    /// True if the run continues after its failure.
+    pub optional: bool,
 }
 
 /// Returns the first of these programs that is not on this machine.
@@ -47,10 +50,43 @@ impl ActionSpec {
     }
 }
 
+/// True in a rehearsal without `--run-programs`: a program would act on the real systems.
+fn is_only_shown(ctx: &Context) -> bool {
+    let is_rehearsal = ctx
+        .state
+        .header()
+        .is_some_and(|it| it.mode == Mode::Rehearsal);
+    is_rehearsal && !ctx.inputs.runs_programs
+}
+
 impl Command {
+    fn program(&self, role: Role) -> Program<'_> {
+        let words = match role {
+            Role::Run => &self.run,
+            Role::Check => &self.check,
+            Role::Undo => &self.undo,
+        };
+        Program {
+            words,
+            role,
+            limit: self.limit,
+            variables: &[],
+        }
+    }
+
+    /// Shows the program in place of running it.
+    fn show(&self, ctx: &Context) -> String {
+        let (title, run) = (&self.title, quote_command(&self.run));
+        let shown = format!(
+            "\"{title}\" would run `{run}`; a rehearsal does that only with --run-programs"
+        );
+        ctx.note(Level::Info, shown.clone());
+        shown
+    }
+
     /// Runs one of the programs and requires exit code 0.
-    async fn run_successfully(&self, ctx: &Context, words: &[String]) -> Result<Evidence> {
-        let ended = run_program(ctx, words, self.limit, true).await?;
+    async fn run_successfully(ctx: &Context, program: Program<'_>) -> Result<Evidence> {
+        let (words, ended) = (program.words, program.run(ctx).await?);
         let output = output_path(ctx);
         let (bytes, path) = (ended.bytes, output.display());
         if !ended.status.success() {
@@ -75,7 +111,7 @@ impl Command {
 
     /// Runs `check`, and returns true if it exits with 0.
     async fn is_done(&self, ctx: &Context) -> Result<bool> {
-        let ended = run_program(ctx, &self.check, self.limit, false).await?;
+        let ended = self.program(Role::Check).run(ctx).await?;
         if ended.status.code().is_none() {
             return Err(Error::Program {
                 program: quote_command(&self.check),
@@ -89,7 +125,16 @@ impl Command {
 #[async_trait]
 impl Action for Command {
     async fn lacks(&self, ctx: &Context) -> Result<Option<String>> {
-        let Some(name) = find_missing(&ctx.directory, [&self.run, &self.check, &self.undo]) else {
+        if is_only_shown(ctx) {
+            return Ok(None);
+        } else if !ctx.directory.as_os_str().is_empty() && !ctx.directory.is_dir() {
+            return Ok(Some(format!(
+                "the runbook's programs run in {}, which is gone: name its new place with --runbook FILE",
+                ctx.directory.display()
+            )));
+        }
+        let missing = find_missing(&ctx.directory, [&self.run, &self.check, &self.undo]);
+        let Some(name) = missing.filter(|_| !self.optional) else {
             return Ok(None);
         };
         let problem = if name.contains('/') {
@@ -108,6 +153,10 @@ impl Action for Command {
         true
     }
 
+    fn is_optional(&self) -> bool {
+        self.optional
+    }
+
     fn title(&self, _: &Context) -> String {
         self.title.clone()
     }
@@ -117,12 +166,18 @@ impl Action for Command {
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
+        if is_only_shown(ctx) {
+            return Ok(Observation::NotApplicable(self.show(ctx)));
+        }
+        let has_succeeded = await_earlier(ctx, self.limit).await?;
         if !self.check.is_empty() {
             let summary = format!("`{}` confirms the effect", quote_command(&self.check));
             return Ok(Observation::done_if(self.is_done(ctx).await?, summary));
         }
         let ran = ctx.find::<CommandResult>();
-        if ran.is_some_and(|ran| ran.step == ctx.step && ran.action_index == ctx.action_index) {
+        if has_succeeded
+            || ran.is_some_and(|ran| ran.step == ctx.step && ran.action_index == ctx.action_index)
+        {
             return Ok(Observation::Done(Evidence::new("it ran")));
         }
         Ok(if self.reads || ctx.earlier_intents() == 0 {
@@ -130,7 +185,7 @@ impl Action for Command {
         } else {
             Observation::Redo(format!(
                 "an earlier try of `{}` failed or was interrupted. It may have taken effect, in \
-                 whole or in part, and may still run: {} has its output and process id. It has no \
+                 whole or in part: {} has its output. It has no \
                  `check`, so baoctl runs it again",
                 quote_command(&self.run),
                 output_path(ctx).display()
@@ -139,7 +194,24 @@ impl Action for Command {
     }
 
     async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {
-        Ok(self.run_successfully(ctx, &self.run).await?.into())
+        Ok(Self::run_successfully(ctx, self.program(Role::Run))
+            .await?
+            .into())
+    }
+
+    async fn run_aside(&self, ctx: &Context, variables: &[(&str, String)]) -> Result<Remark> {
+        if is_only_shown(ctx) {
+            return Ok(self.show(ctx).into());
+        }
+        await_earlier(ctx, self.limit).await?;
+        if !self.check.is_empty() && self.is_done(ctx).await? {
+            return Ok("its check finds nothing to do".into());
+        }
+        let program = Program {
+            variables,
+            ..self.program(Role::Run)
+        };
+        Ok(Self::run_successfully(ctx, program).await?.summary)
     }
 
     fn describe_undo(&self, _: &Context) -> Result<Vec<String>> {
@@ -148,6 +220,12 @@ impl Action for Command {
     }
 
     async fn undo(&self, ctx: &Context, _: Armed) -> Result<Remark> {
-        Ok(self.run_successfully(ctx, &self.undo).await?.summary)
+        await_earlier(ctx, self.limit).await?;
+        if self.undo.is_empty() {
+            return Ok(format!("\"{}\" runs again", self.title).into());
+        }
+        Ok(Self::run_successfully(ctx, self.program(Role::Undo))
+            .await?
+            .summary)
     }
 }

@@ -571,11 +571,14 @@ kinds::table! { |planned|
         #[serde(default = "five_minutes")]
         #[schemars(range(min = 1, max = 86_400))]
         timeout: u32,
+        /// Continue with a warning if it fails.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        optional: bool,
     }: "command", Outage, Foreign, [Unchecked]
         => command::Command {
             reads: impact == DeclaredImpact::Read,
             limit: Duration::from_secs(timeout.into()),
-            title, run, check, undo,
+            title, run, check, undo, optional,
         };
 
     /// Asks the operator a question and waits for a yes.
@@ -585,8 +588,11 @@ kinds::table! { |planned|
         /// Let `--yes` answer it.
         #[serde(default)]
         skippable: bool,
+        /// Let `--approve` with this name answer it: lower-case words with hyphens.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        name: Option<String>,
     }: "pause", Read, Ordered, []
-        => pause::Pause { question, skippable };
+        => pause::Pause { question, skippable, name };
 
     /// Stands for a manual step in an earlier runbook.
     #[schemars(skip)]

@@ -9,6 +9,18 @@ pub struct Pause {
     pub question: String,
     /// True if `--yes` answers it.
     pub skippable: bool,
+    /// The name by which `--approve` answers it.
+    pub name: Option<String>,
+}
+
+impl super::ActionSpec {
+    /// Returns the name of a pause that has one.
+    pub fn pause_name(&self) -> Option<&str> {
+        match self {
+            Self::Pause { name, .. } => name.as_deref(),
+            _ => None,
+        }
+    }
 }
 
 #[async_trait]
@@ -24,6 +36,10 @@ impl Action for Pause {
             Confirmation::InPerson
         };
         Some((&self.question, confirmation))
+    }
+
+    fn approval_name(&self) -> Option<&str> {
+        self.name.as_deref()
     }
 
     fn title(&self, _: &Context) -> String {

@@ -22,7 +22,7 @@ impl Runbook {
         let mut lines = Vec::new();
         for ((step, index), it) in state.actions() {
             let was = &it.kind;
-            let now = match self.step(step).and_then(|its| its.actions.get(*index)) {
+            let now = match self.find_action(step, *index) {
                 // The actions that end each run are in no runbook.
                 _ if !is_kind(was) || it.intents == 0 && it.result.is_none() => continue,
                 Some(action) if action.kind() == was => continue,

@@ -4,7 +4,8 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-use super::error::{Error, Finding, Result, Severity, suggest};
+use super::error::{Error, Finding, Result, suggest};
+use super::extension::Extension;
 use super::load::{self, read_voters, write_voters};
 use super::model::Runbook;
 use baoctl_core::earlier;
@@ -56,12 +57,10 @@ pub struct Loaded {
 }
 
 impl Loaded {
-    /// Loads a runbook by name or path. A path has a `/` or ends with `.yaml` or `.yml`.
+    /// Loads a runbook by name or path.
     pub fn resolve(name_or_file: &str) -> Result<Self> {
-        let path = Path::new(name_or_file);
-        let extension = path.extension().and_then(OsStr::to_str);
-        if name_or_file.contains('/') || matches!(extension, Some("yaml" | "yml")) {
-            Self::file(path)
+        if is_path(name_or_file) {
+            Self::file(Path::new(name_or_file))
         } else {
             Self::named(name_or_file)
         }
@@ -77,17 +76,12 @@ impl Loaded {
                 known,
             });
         };
-        Self::parse(text, name, None)
+        Self::parse_whole(text, name, None)
     }
 
     /// Loads a runbook from a file.
     pub fn file(path: &Path) -> Result<Self> {
-        let text = baoctl_core::files::read_saved_text(path).map_err(|source| Error::Read {
-            path: path.to_owned(),
-            source,
-        })?;
-        // A later process may start in another directory.
-        let file = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+        let (text, file) = read_file(path)?;
         Self::parse(&text, &path.display().to_string(), Some(file))
     }
 
@@ -107,12 +101,18 @@ impl Loaded {
     }
 
     /// Parses and validates a runbook. `origin` is its path or name, for messages.
+    ///
+    /// A text with only hooks adds them to the runbook that it extends, or else to the first built-in one.
     pub fn parse(text: &str, origin: &str, file: Option<PathBuf>) -> Result<Self> {
-        let loaded = load::read(text, origin, file)?;
-        let is_error = |it: &Finding| it.severity == Severity::Error;
-        if loaded.warnings.iter().any(is_error) {
-            return Err(Error::Invalid(loaded.warnings));
+        match Extension::parse(text, origin, file.clone())? {
+            Some(hooks) => hooks.apply(&Self::named(hooks.base().unwrap_or(EMBEDDED[0].0))?),
+            None => Self::parse_whole(text, origin, file),
         }
+    }
+
+    fn parse_whole(text: &str, origin: &str, file: Option<PathBuf>) -> Result<Self> {
+        let loaded = load::read(text, origin, file)?;
+        Error::check(&loaded.warnings)?;
         Ok(loaded)
     }
 
@@ -121,11 +121,21 @@ impl Loaded {
         let text = write_voters(&self.text, voters);
         let file = self.file.as_ref().map(|it| it.display().to_string());
         let origin = file.as_ref().unwrap_or(&self.runbook.name);
-        Self::parse(&text, origin, self.file.clone())
+        Self::parse_whole(&text, origin, self.file.clone())
     }
 
-    /// Loads the file of a run again. The run keeps its number of voters.
+    /// Loads the file of a run again. The run keeps its number of voters, and the steps that the file extends.
     pub fn reload(file: &Path, recorded: &RunbookText) -> Result<Self> {
+        let (text, path) = read_file(file)?;
+        let hooks = Extension::parse(&text, &file.display().to_string(), Some(path))?;
+        if let Some(now) = hooks.and_then(|it| it.apply_again(&recorded.text)) {
+            // Another version of baoctl may spell the same hooks differently.
+            let (now, before) = (now?, Self::recorded(recorded)?);
+            if now.runbook == before.runbook {
+                return Ok(before);
+            }
+            return Error::check(&now.warnings).map(|()| now);
+        }
         let now = Self::file(file)?;
         match read_voters(&recorded.text) {
             Some(voters) if voters != now.runbook.replicas => now.with_voters(voters),
@@ -152,6 +162,24 @@ impl Loaded {
         let directory = self.file.as_deref().and_then(Path::parent);
         directory.map_or_else(PathBuf::new, Path::to_owned)
     }
+}
+
+/// True for the path of a runbook: it has a `/`, or ends with `.yaml` or `.yml`.
+pub(super) fn is_path(name_or_file: &str) -> bool {
+    let extension = Path::new(name_or_file).extension().and_then(OsStr::to_str);
+    name_or_file.contains('/') || matches!(extension, Some("yaml" | "yml"))
+}
+
+/// Returns the text of a file, and its absolute path: a later process may start in another directory.
+pub(super) fn read_file(path: &Path) -> Result<(String, PathBuf)> {
+    let text = baoctl_core::files::read_saved_text(path).map_err(|source| Error::Read {
+        path: path.to_owned(),
+        source,
+    })?;
+    Ok((
+        text,
+        std::path::absolute(path).unwrap_or_else(|_| path.to_owned()),
+    ))
 }
 
 impl From<&Loaded> for RunbookText {

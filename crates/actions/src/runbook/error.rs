@@ -23,6 +23,9 @@ pub enum Error {
         /// The system's error.
         source: std::io::Error,
     },
+    /// The runbook that results from a file with hooks could not be written.
+    #[error("writing the whole runbook: {0}")]
+    Write(#[from] serde_saphyr::ser::Error),
     /// No built-in runbook has this name.
     #[error("unknown runbook `{name}`{hint} (built in: {}; a file needs a path such as `./{name}.yaml`)", known.join(", "))]
     Unknown {
@@ -33,6 +36,16 @@ pub enum Error {
         /// The suggestion of a similar name, or nothing.
         hint: String,
     },
+}
+
+impl Error {
+    /// Refuses a runbook if one of its findings is an error.
+    pub(super) fn check(findings: &[Finding]) -> Result<()> {
+        if findings.iter().any(|it| it.severity == Severity::Error) {
+            return Err(Self::Invalid(findings.to_vec()));
+        }
+        Ok(())
+    }
 }
 
 /// An error or a warning. Errors sort before warnings, then by line.

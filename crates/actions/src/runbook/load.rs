@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use super::embedded::Loaded;
 use super::error::{Error, Findings, Result, suggest};
 use super::model::VERSION;
-use super::raw::{Counted, RawRunbook, Versioned};
+use super::raw::{Counted, Named, RawRunbook, Versioned};
 use super::type_errors::find_type_errors;
 use super::validate::validate;
 use baoctl_core::earlier;
@@ -22,26 +22,25 @@ pub(super) type TypeError = (Location, String);
 ///
 /// `origin` is its path or name, for messages. Its programs are looked up beside `file`.
 pub(super) fn read(text: &str, origin: &str, file: Option<PathBuf>) -> Result<Loaded> {
+    let raw = parse_with_any_names(text).map_err(|errors| refuse(origin, errors))?;
     let mut findings = Findings::new(origin);
-    match parse_with_any_names(text) {
-        Ok(runbook) => {
-            let directory = file.as_deref().and_then(Path::parent);
-            validate(&runbook, directory, &mut findings);
-            Ok(Loaded {
-                runbook: runbook.into(),
-                sha256: hex::encode(Sha256::digest(text)),
-                text: text.to_owned(),
-                file,
-                warnings: findings.into_sorted(),
-            })
-        }
-        Err(errors) => {
-            for (at, message) in errors {
-                findings.error(at, message);
-            }
-            Err(Error::Invalid(findings.into_sorted()))
-        }
+    validate(&raw, file.as_deref().and_then(Path::parent), &mut findings);
+    Ok(Loaded {
+        runbook: (&raw).into(),
+        sha256: hex::encode(Sha256::digest(text)),
+        text: text.to_owned(),
+        file,
+        warnings: findings.into_sorted(),
+    })
+}
+
+/// Returns the error of a text with these type errors.
+pub(super) fn refuse(origin: &str, errors: Vec<TypeError>) -> Error {
+    let mut findings = Findings::new(origin);
+    for (at, message) in errors {
+        findings.error(at, message);
     }
+    Error::Invalid(findings.into_sorted())
 }
 
 /// Returns the number of voters in a runbook's text.
@@ -51,15 +50,29 @@ pub(super) fn read_voters(text: &str) -> Option<u32> {
 
 /// Writes another number of voters into a runbook's text. All else stays as it is.
 pub(super) fn write_voters(text: &str, voters: u32) -> String {
-    let counted = parse_yaml::<Counted>(text).ok();
-    let place = counted.and_then(|it| {
-        let span = it.replicas.referenced.span();
+    replace_value(
+        text,
+        |it: Counted| it.replicas.referenced,
+        &voters.to_string(),
+    )
+}
+
+/// Writes another name and title into a runbook's text.
+pub(super) fn write_names(text: &str, name: &str, title: &str) -> String {
+    let text = replace_value(text, |it: Named| it.name.referenced, name);
+    let title = serde_json::Value::from(title).to_string();
+    replace_value(&text, |it: Named| it.title.referenced, &title)
+}
+
+fn replace_value<T: DeserializeOwned>(text: &str, locate: fn(T) -> Location, new: &str) -> String {
+    let place = parse_yaml(text).ok().and_then(|it| {
+        let span = locate(it).span();
         let start = usize::try_from(span.byte_offset()?).ok()?;
         Some(start..start + usize::try_from(span.byte_len()?).ok()?)
     });
     let mut text = text.to_owned();
     if let Some(place) = place {
-        text.replace_range(place, &voters.to_string());
+        text.replace_range(place, new);
     }
     text
 }
@@ -82,7 +95,7 @@ fn parse_with_any_names(text: &str) -> std::result::Result<RawRunbook, Vec<TypeE
     })
 }
 
-fn check_version(text: &str) -> std::result::Result<(), Vec<TypeError>> {
+pub(super) fn check_version(text: &str) -> std::result::Result<(), Vec<TypeError>> {
     let versioned: Versioned = parse_yaml(text).map_err(|error| vec![error])?;
     let Some(version) = versioned.version else {
         let message = format!("`version: {VERSION}` is missing");
@@ -99,7 +112,7 @@ fn check_version(text: &str) -> std::result::Result<(), Vec<TypeError>> {
     Ok(())
 }
 
-fn parse_yaml<T: DeserializeOwned>(text: &str) -> std::result::Result<T, TypeError> {
+pub(super) fn parse_yaml<T: DeserializeOwned>(text: &str) -> std::result::Result<T, TypeError> {
     serde_saphyr::from_str_with_options(text, yaml_options()).map_err(|it| describe_error(&it))
 }
 

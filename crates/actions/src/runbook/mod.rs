@@ -3,6 +3,8 @@
 mod changed;
 mod embedded;
 mod error;
+mod extension;
+mod hooks;
 mod load;
 mod members;
 mod model;
@@ -17,5 +19,7 @@ pub use baoctl_checks::contract::ManualStep;
 pub use changed::diff;
 pub use embedded::{EMBEDDED, Loaded};
 pub use error::{Error, Finding, Result, Severity};
+pub use extension::Extension;
+pub use hooks::{END, Hooks, MAX_ACTIONS, Moment, PlacedAction};
 pub use model::{Runbook, Step, VERSION};
 pub use schema::schema;

@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::hooks::Hooks;
 use crate::action::ActionSpec;
 use baoctl_checks::contract::{ManualStep, RunKind};
 
@@ -31,6 +32,15 @@ pub struct Runbook {
     /// The steps, in order.
     #[schemars(length(min = 1))]
     pub steps: Vec<Step>,
+    /// Programs and pauses before a step, before the `run`, or before each `outage`.
+    #[serde(default, skip_serializing_if = "Hooks::is_empty")]
+    pub before: Hooks,
+    /// Programs and pauses after a step, after the `run`, or after each `outage`.
+    #[serde(default, skip_serializing_if = "Hooks::is_empty")]
+    pub after: Hooks,
+    /// Programs that run when the run or its rollback fails.
+    #[serde(default, rename = "on-failure", skip_serializing_if = "Vec::is_empty")]
+    pub on_failure: Vec<ActionSpec>,
 }
 
 /// A group of actions that the operator confirms together.

@@ -1,10 +1,11 @@
 //! Validates `command`, `pause` and `run-jobs`, and warns where they prolong the outage.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::error::Findings;
 use super::raw::RawRunbook;
-use super::validate::{LocatedAction, is_blank};
+use super::validate::{LocatedAction, is_blank, is_kebab};
 use crate::action::{ActionSpec, Key};
 use baoctl_core::model::Impact;
 
@@ -34,7 +35,9 @@ pub(super) fn check_parameters(
         }
     }
     check_questions(actions, findings);
+    check_pause_names(actions, findings);
     warn_about_outage(actions, findings);
+    warn_about_stash(actions, findings);
     warn_about_rewind(&runbook.step_ids(), actions, findings);
 }
 
@@ -71,10 +74,16 @@ fn check_action(it: &LocatedAction, findings: &mut Findings) {
             );
             check(!is_timeout(*timeout), TIMEOUT);
         }
-        ActionSpec::Pause { question, .. } => check(
-            is_blank(question),
-            "`question` is empty: write a question to the operator",
-        ),
+        ActionSpec::Pause { question, name, .. } => {
+            check(
+                is_blank(question),
+                "`question` is empty: write a question to the operator",
+            );
+            check(
+                name.as_deref().is_some_and(|it| !is_kebab(it)),
+                "`name` must be lower-case words with hyphens, such as `sign-off`",
+            );
+        }
         ActionSpec::RunJobs { jobs, timeout } => {
             check(
                 jobs.is_empty() || jobs.iter().any(|name| is_blank(name)),
@@ -105,14 +114,49 @@ fn check_questions(actions: &[LocatedAction], findings: &mut Findings) {
     }
 }
 
+/// Reports pauses with the same name: one `--approve` would answer both.
+fn check_pause_names(actions: &[LocatedAction], findings: &mut Findings) {
+    let mut first = BTreeMap::new();
+    for it in actions {
+        if let Some(name) = it.action.pause_name()
+            && let Some(earlier) = first.insert(name, it.at.line())
+        {
+            findings.error(
+                it.at,
+                format!("name `{name}` is already used in line {earlier}"),
+            );
+        }
+    }
+}
+
+/// Warns of pauses and programs between the end of the outage and the return of the unseal key.
+fn warn_about_stash(actions: &[LocatedAction], findings: &mut Findings) {
+    let Some(end) = actions
+        .iter()
+        .position(|it| it.kind() == "return-unseal-key")
+    else {
+        return;
+    };
+    for it in actions[..end].iter().skip_while(|it| !ends_outage(it)) {
+        if let kind @ ("command" | "pause") = it.kind() {
+            let why = "a member that restarts stays sealed until the run has passed it";
+            findings.warn(
+                it.at,
+                format!("this `{kind}` comes before `return-unseal-key`: {why}"),
+            );
+        }
+    }
+}
+
+fn ends_outage(it: &LocatedAction) -> bool {
+    matches!(it.action, ActionSpec::Unseal { key, .. } if *key != Key::Temporary)
+}
+
 /// Warns of pauses and programs within the outage. It lasts from the seal to the unseal that lets
 /// clients in.
 fn warn_about_outage(actions: &[LocatedAction], findings: &mut Findings) {
     let from_seal = actions.iter().skip_while(|it| it.kind() != "seal-source");
-    let outage = from_seal.take_while(
-        |it| !matches!(it.action, ActionSpec::Unseal { key, .. } if *key != Key::Temporary),
-    );
-    for it in outage {
+    for it in from_seal.take_while(|it| !ends_outage(it)) {
         match it.action {
             ActionSpec::Pause { .. } => findings.warn(
                 it.at,

@@ -2,7 +2,10 @@
 
 use serde_json::{Value, json};
 
+use super::embedded::EMBEDDED;
+use super::extension::list_hook_keys;
 use super::model::{Runbook, VERSION};
+use super::raw::EXTENSION;
 
 const ID: &str = "urn:baoctl:runbook:1";
 
@@ -21,7 +24,38 @@ pub fn schema() -> Value {
             "enum": plain,
         }));
     }
+    allow_hooks_alone(&mut schema);
     schema
+}
+
+/// Adds the form of a file that extends a built-in runbook, and limits hooks to programs and pauses.
+fn allow_hooks_alone(schema: &mut Value) {
+    let forms = schema["$defs"]["ActionSpec"]["oneOf"]
+        .as_array()
+        .into_iter()
+        .flatten();
+    let is_hook = |it: &&Value| it["required"][0] == "command" || it["required"][0] == "pause";
+    let hooks: Vec<Value> = forms.filter(is_hook).cloned().collect();
+    schema["$defs"]["Hooks"] = json!({"type": "array", "items": {"oneOf": hooks}});
+    let (list, fields) = (json!({"$ref": "#/$defs/Hooks"}), &mut schema["properties"]);
+    for side in ["before", "after"] {
+        let keys = list_hook_keys().into_iter().map(|it| (it, list.clone()));
+        fields[side]["properties"] = keys.collect();
+        fields[side]["additionalProperties"] = list.clone();
+    }
+    fields["on-failure"]["items"] = json!({"$ref": "#/$defs/Hooks/items/oneOf/0"});
+    fields["extends"] = json!({
+        "description": "The built-in runbook to follow, in place of `steps`. Without it: that of the command.",
+        "enum": EMBEDDED.map(|it| it.0),
+    });
+    let lacks = |field: &str| json!({"not": {"required": [field]}});
+    schema["if"] = json!({"required": ["steps"]});
+    schema["then"] = json!({"required": ["title", "replicas"], "allOf": [lacks("extends")]});
+    schema["else"] = json!({
+        "allOf": [lacks("replicas"), lacks("operation")],
+        "anyOf": Vec::from_iter(EXTENSION[3..].iter().map(|it| json!({"required": [it]}))),
+    });
+    schema["required"] = json!(["version", "name"]);
 }
 
 /// The kind of an action, if it needs no parameters.

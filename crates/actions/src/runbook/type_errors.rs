@@ -12,7 +12,7 @@ use serde_saphyr::{Spanned, with_deserializer_from_str_with_options};
 
 use super::load::yaml_options;
 use super::load::{TypeError, describe_error, missing, unknown};
-use super::raw::{MANUAL, OPERATION, RUNBOOK, RawAction, STEP};
+use super::raw::{EXTENSION, RUNBOOK, RawAction, RawHooks, STEP};
 use baoctl_checks::contract::{ManualStep, RunKind};
 
 /// The errors that are listed.
@@ -22,12 +22,24 @@ const MAX_BYTES: usize = 32 << 10;
 
 /// Returns all type errors with their positions, or `first` when no part alone shows one.
 pub(super) fn find_type_errors(text: &str, first: TypeError) -> Vec<TypeError> {
+    find_errors(text, first, Parts::check_runbook)
+}
+
+/// Returns the type errors of a file with only hooks.
+pub(super) fn find_extension_errors(text: &str, first: TypeError) -> Vec<TypeError> {
+    find_errors(text, first, |parts| {
+        parts.check_fields(&[], &EXTENSION, 2);
+        parts.check_hooks();
+    })
+}
+
+fn find_errors<'a>(text: &'a str, first: TypeError, check: fn(&mut Parts<'a>)) -> Vec<TypeError> {
     let mut parts = Parts {
         text,
         found: Vec::new(),
     };
     if text.len() <= MAX_BYTES {
-        parts.check_runbook();
+        check(&mut parts);
     }
     if parts.found.is_empty() {
         parts.found.push(first);
@@ -49,24 +61,32 @@ struct Parts<'a> {
 
 impl Parts<'_> {
     fn check_runbook(&mut self) {
-        self.check_fields(&[], &RUNBOOK);
+        self.check_fields(&[], &RUNBOOK, 5);
         for text in ["name", "title"] {
             self.read::<String>(&[At::Key(text)]);
         }
-        self.read::<Option<RunKind>>(&[At::Key(OPERATION)]);
+        self.read::<Option<RunKind>>(&[At::Key("operation")]);
         self.read::<u32>(&[At::Key("replicas")]);
         for step in 0..self.count_items(&[At::Key("steps")]) {
             let within = |field| [At::Key("steps"), At::Item(step), At::Key(field)];
-            self.check_fields(&within("")[..2], &STEP);
+            self.check_fields(&within("")[..2], &STEP, 4);
             for text in ["id", "title", "rollback"] {
                 self.read::<String>(&within(text));
             }
-            self.read::<Vec<ManualStep>>(&within(MANUAL));
+            self.read::<Vec<ManualStep>>(&within("manual"));
             let [steps, step, actions] = within("actions");
             for action in 0..self.count_items(&[steps, step, actions]) {
                 self.read::<RawAction>(&[steps, step, actions, At::Item(action)]);
             }
         }
+        self.check_hooks();
+    }
+
+    fn check_hooks(&mut self) {
+        for side in ["before", "after"] {
+            self.read::<RawHooks>(&[At::Key(side)]);
+        }
+        self.read::<Vec<RawAction>>(&[At::Key("on-failure")]);
     }
 
     /// Reads the part at a path. `None` if it is missing or ill-typed.
@@ -89,9 +109,11 @@ impl Parts<'_> {
             .map_or(0, |items| items.len())
     }
 
-    /// Checks the field names of a mapping. A misspelt field is reported alone, as it also makes one missing.
+    /// Checks the field names of a mapping, of which the first are `needed`.
+    ///
+    /// A misspelt field is reported alone, as it also makes one missing.
     #[expect(clippy::zero_sized_map_values, reason = "the values are skipped")]
-    fn check_fields(&mut self, path: &[At], known: &[&'static str]) {
+    fn check_fields(&mut self, path: &[At], known: &[&'static str], needed: usize) {
         let fields = self.read::<Spanned<HashMap<Spanned<String>, IgnoredAny>>>(path);
         let Some(fields) = fields else {
             return;
@@ -103,9 +125,7 @@ impl Parts<'_> {
             .collect();
         if errors.is_empty() {
             let has = |field| fields.value.keys().any(|name| name.value == field);
-            let absent = known
-                .iter()
-                .filter(|it| ![MANUAL, OPERATION].contains(it) && !has(**it));
+            let absent = known[..needed].iter().filter(|it| !has(**it));
             errors.extend(absent.map(|field| (fields.referenced, missing(field))));
         }
         self.found.extend(errors);

@@ -7,22 +7,25 @@ use serde_json::json;
 use serde_saphyr::{Location, Spanned};
 
 use super::error::{Findings, suggest};
+use super::extension::list_hook_keys;
+use super::hooks::{MAX_ACTIONS, Moment, OUTAGE};
 use super::members::check_members;
+use super::model::Runbook;
 use super::order::{check_counts, check_order};
 use super::parameters::check_parameters;
 use super::raw::RawRunbook;
 use crate::action::{ActionSpec, has_property};
 use baoctl_checks::contract::{Property, RunKind};
 use baoctl_core::journal::CLEANUP;
-
-/// The most actions of a runbook, and the most steps.
-const MAX_ACTIONS: usize = 1000;
+use baoctl_core::model::Impact;
 
 /// An action with its step and its position in the text.
 pub(super) struct LocatedAction<'a> {
     pub step: usize,
     pub action: &'a ActionSpec,
     pub at: Location,
+    /// The moment of a hook.
+    pub moment: Option<Moment>,
 }
 
 impl LocatedAction<'_> {
@@ -33,18 +36,27 @@ impl LocatedAction<'_> {
 
 /// Validates a runbook. Programs with a relative path are looked up in `directory`.
 pub(super) fn validate(runbook: &RawRunbook, directory: Option<&Path>, findings: &mut Findings) {
-    let mut actions = Vec::new();
-    for (step, raw) in runbook.steps.value.iter().enumerate() {
-        for it in &raw.actions.value {
-            let (action, at) = (&it.value.0, it.referenced);
-            actions.push(LocatedAction { step, action, at });
-        }
-    }
-    if actions.len().max(runbook.steps.value.len()) > MAX_ACTIONS {
+    let (whole, steps) = (Runbook::from(runbook), &runbook.steps);
+    let hooks = whole
+        .before
+        .values()
+        .chain(whole.after.values())
+        .chain([&whole.on_failure]);
+    let lists = whole.steps.iter().map(|it| &it.actions).chain(hooks);
+    if lists.map(Vec::len).sum::<usize>().max(whole.steps.len()) > MAX_ACTIONS {
         let why = format!("it has more actions or steps than the limit of {MAX_ACTIONS}");
-        return findings.error(runbook.steps.referenced, why);
+        return findings.error(steps.referenced, why);
     }
+    let placed = whole.list_actions().into_iter().map(|it| LocatedAction {
+        step: whole.position(it.step).unwrap_or(whole.steps.len()),
+        action: it.action,
+        at: runbook.locate(&it).unwrap_or(steps.referenced),
+        moment: it.moment,
+    });
+    let mut actions: Vec<LocatedAction> = placed.collect();
     check_texts(runbook, findings);
+    check_hook_keys(runbook, &whole, findings);
+    actions.retain(|it| check_hook(it, findings));
     check_operation(runbook, &actions, findings);
     check_order(&actions, findings);
     check_counts(runbook.steps.referenced, &actions, findings);
@@ -79,6 +91,62 @@ fn check_texts(runbook: &RawRunbook, findings: &mut Findings) {
             findings.error(at, format!("id `{id}` is already used in line {line}"));
         }
     }
+}
+
+/// Reports hooks for a step or an outage that the runbook does not have.
+fn check_hook_keys(runbook: &RawRunbook, whole: &Runbook, findings: &mut Findings) {
+    let before = runbook
+        .before
+        .keys()
+        .map(|it| (Moment::before(&it.value), it));
+    let after = runbook
+        .after
+        .keys()
+        .map(|it| (Moment::after(&it.value), it));
+    for (moment, key) in before.chain(after) {
+        let (at, key) = (key.referenced, &key.value);
+        if whole.locate_hook(moment, key).is_some() {
+            continue;
+        } else if key == OUTAGE {
+            findings.error(at, "this runbook has no outage");
+            continue;
+        }
+        let others = list_hook_keys();
+        let known: Vec<&str> = others
+            .iter()
+            .map(String::as_str)
+            .chain(runbook.step_ids())
+            .collect();
+        let hint = if others.contains(key) {
+            String::new()
+        } else {
+            suggest(key, &known)
+        };
+        let steps = runbook.step_ids().join(", ");
+        findings.error(
+            at,
+            format!("`{key}` is not `run`, `outage` or a step ({steps}){hint}"),
+        );
+    }
+}
+
+/// Reports a hook that cannot run at its moment. Returns true for every other action.
+fn check_hook(it: &LocatedAction, findings: &mut Findings) -> bool {
+    let is_read = it.action.impact() == Impact::Read;
+    let why = match (it.moment, it.action) {
+        (None, _) => return true,
+        (Some(Moment::Failure), ActionSpec::Command { .. }) if is_read => return true,
+        (Some(Moment::Failure), _) => "`on-failure` takes only a `command` with `impact: read`",
+        (Some(moment), ActionSpec::Command { check, .. })
+            if moment.is_of_outage() && !is_read && check.is_empty() =>
+        {
+            "a program of the outage may run several times: it needs `impact: read`, or a `check`"
+        }
+        (_, ActionSpec::Command { .. } | ActionSpec::Pause { .. }) => return true,
+        _ => "`before` and `after` take only `command` and `pause`",
+    };
+    findings.error(it.at, why);
+    false
 }
 
 fn check_name(field: &str, name: &Spanned<String>, findings: &mut Findings) {
@@ -167,7 +235,7 @@ pub(super) fn is_blank(text: &str) -> bool {
     text.trim().is_empty()
 }
 
-fn is_kebab(text: &str) -> bool {
+pub(super) fn is_kebab(text: &str) -> bool {
     let is_valid = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
     text.split('-')
         .all(|word| !word.is_empty() && word.bytes().all(is_valid))

@@ -77,7 +77,7 @@ fn documentation_states_the_impact_of_each_action() {
 #[test]
 fn documented_steps_match_the_example() {
     let page = text("guide/write-a-runbook.md");
-    let whole = text("examples/with-change-record.yaml");
+    let whole = text("examples/with-change-record.yaml") + &text("examples/our-cutover.yaml");
     let shown: Vec<&str> = page
         .split("```yaml\n")
         .skip(1)
@@ -90,13 +90,11 @@ fn documented_steps_match_the_example() {
 }
 
 #[test]
-fn example_is_migrate_raft_fast_with_two_more_steps() {
+fn example_has_the_steps_of_migrate_raft_fast() {
     let example = example();
     assert_eq!(example.warnings, []);
-    let mut steps = example.runbook.steps;
-    steps.retain(|step| !["announce", "agree"].contains(&step.id.as_str()));
     assert_eq!(
-        steps,
+        example.runbook.steps,
         Loaded::named("migrate-raft-fast").unwrap().runbook.steps
     );
 }

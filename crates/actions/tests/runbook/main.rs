@@ -10,5 +10,6 @@ mod docs;
 mod edited;
 mod embedded;
 mod errors;
+mod hooks;
 
 use baoctl_testkit::journal;

@@ -93,6 +93,8 @@ inputs! {
     /// The image of helper pods.
     helper_image: Option<String> = value("helper-image", &[Always], ToAll);
 
+    /// True if a rehearsal runs the programs of its runbook.
+    runs_programs: bool = switch("run-programs", &[], Sent::Never);
     /// The cluster that the server joins.
     cluster_address: Option<ClusterAddress> = note("cluster-address"), note("cluster-certificate");
     /// What the operator wants of a cluster on Raft.

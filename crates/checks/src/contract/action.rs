@@ -40,6 +40,23 @@ pub trait Action: Send + Sync {
         false
     }
 
+    /// True if the run continues after its failure.
+    fn is_optional(&self) -> bool {
+        false
+    }
+
+    /// Returns the name by which `--approve` answers its question.
+    fn approval_name(&self) -> Option<&str> {
+        None
+    }
+
+    /// Runs a program of the operator outside the steps, with these further variables.
+    ///
+    /// That is in a rollback, or after a failure. It may run more than once.
+    async fn run_aside(&self, _: &Context, _: &[(&str, String)]) -> Result<Remark> {
+        Ok("nothing to run".into())
+    }
+
     /// Returns the question to ask right before it acts, and how it must be answered.
     fn asks(&self, _: &Context) -> Option<(&str, Confirmation)> {
         None

@@ -54,6 +54,8 @@ pub enum Property {
     Commits,
     /// Its undo reverses nothing: it is work that a rollback adds.
     ServesRollback,
+    /// It is a program before the outage, which each resumed run repeats until that has started.
+    BeforeOutage,
 }
 
 /// The role of an undo. It decides how a rollback continues after a failure.

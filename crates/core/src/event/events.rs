@@ -19,6 +19,13 @@ pub enum Event {
     Banner(Banner),
     /// The plan with its progress.
     Plan(Plan),
+    /// The run has stopped after the step of `--until`.
+    Reached {
+        /// The step's id.
+        step: String,
+        /// The estimate of the outage, once there is one.
+        expected: Option<OutageEstimate>,
+    },
     /// A step begins.
     StepStarted {
         /// The step's id.

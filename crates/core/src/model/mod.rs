@@ -19,8 +19,8 @@ pub use meter::{Meter, SharedMeter, SilentMeter, Unit, name_wait, show_waits, te
 pub use remark::{Remark, RemarkKind};
 pub use remedy::Remedy;
 pub use run::{
-    ActionStatus, CheckStatus, Failure, Finding, Impact, Mode, ParityCounts, RESOLVE_HAZARD,
-    StepStatus,
+    ActionStatus, CheckStatus, Failure, FailureOutcome, Finding, Impact, Mode, ParityCounts,
+    RESOLVE_HAZARD, StepStatus,
 };
 pub use shell::{kubectl, quote};
 pub use target::{

@@ -157,6 +157,23 @@ pub struct Failure {
     /// True if the run cannot succeed any more, and the source still has all data.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub needs_rollback: bool,
+    /// Where the run has left the servers; `None` if there is no run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outcome: Option<FailureOutcome>,
+}
+
+/// The state in which a failed run has left the servers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum FailureOutcome {
+    /// Servers and data are as before the run.
+    Unchanged,
+    /// The run has changed them, and no outage is known.
+    Changed,
+    /// Every change is undone.
+    RolledBack,
+    /// Clients are not served.
+    ClientsDown,
 }
 
 /// Numbers of entries by class; see `storage::Parity`.

@@ -240,6 +240,7 @@ impl Room {
             safeguards: &Lighting,
             observer,
             operator: answer(Answer::Approved(ApprovedBy::Rehearsal)),
+            answers: baoctl_engine::GivenAnswers::default(),
             interrupt: Interrupt::default(),
             confirmation_name: "lamps".to_owned(),
             version: "0.0.0",

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::edit::repair_for_raft;
 use super::installation::{Installation, Runner};
+use super::names::INLINE_VARIABLE;
 use super::names::WAY_BESIDE_DATA;
 use super::text_files::is_configuration;
 use crate::local::{NODE_ID, RaftMember};
@@ -15,8 +16,6 @@ use baoctl_platform::config::{self, RaftPeers, ServerConfig};
 use baoctl_platform::settings::name_of;
 use baoctl_platform::{Error, RaftSwitch, Result, bail, refused};
 
-/// The variable from which OpenBao's images take a configuration.
-pub(super) const INLINE_VARIABLE: &str = "BAO_LOCAL_CONFIG";
 /// The file of OpenBao's images with the text of `BAO_LOCAL_CONFIG`.
 const INLINE_FILE: &str = "local.json";
 /// The data directory of the Linux packages. Raft gets it, unless the old stanza has a `path`.

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::container::Container;
 use super::names::{TRIAL_PREFIX, WAY_BESIDE_DATA};
-use super::offline::{self, OfflineServer};
+use super::offline_server::{self, OfflineServer};
 use super::process::ServerSetup;
 use super::unit::{SYSTEMCTL, Unit};
 use crate::local::Service;
@@ -93,7 +93,7 @@ impl Runner {
         match self {
             Self::Unit(unit) => unit.name(),
             Self::Container(container) => container.name(),
-            Self::Offline(_) => offline::NAME,
+            Self::Offline(_) => offline_server::NAME,
         }
     }
 

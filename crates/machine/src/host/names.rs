@@ -1,5 +1,7 @@
 //! The names by which the rest of the platform knows the trial, and the way around its refusals.
 
+/// The variable from which OpenBao's images take a configuration.
+pub(super) const INLINE_VARIABLE: &str = "BAO_LOCAL_CONFIG";
 /// The end of each refusal that `--config` would cure.
 pub const WAY_BESIDE_DATA: &str = "stop the server, and run `baoctl migrate-raft --config FILE` beside its data, as \
                                    `baoctl docs containers` shows";

@@ -9,55 +9,16 @@ use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use async_trait::async_trait;
-
-use super::configuration::{Configuration, INLINE_VARIABLE};
+use super::configuration::Configuration;
 use super::installation::{Installation, Runner};
+use super::offline_server::{NAME, OfflineServer};
 use super::platform::HostPlatform;
-use super::process::{ServerProcess, ServerSetup};
-use crate::local::{Machine, Service, find_named_bao};
-use baoctl_core::files::file_error;
+use crate::local::Machine;
 use baoctl_core::model::{StorageKind, quote};
-use baoctl_platform::{Instance, Result, bail, ensure, refused};
+use baoctl_platform::{Result, bail, ensure};
 
-/// The name of the server, and its id on Raft. Each container has another host name.
-pub(super) const NAME: &str = "openbao";
 /// The directory for the runs' files, in the data directory: nothing else outlasts a container.
 const WORK: &str = ".baoctl";
-
-/// The paths that the server gets as `-config`.
-#[derive(Debug, Clone)]
-pub(super) struct OfflineServer(pub Vec<PathBuf>);
-
-impl OfflineServer {
-    /// Returns the flags that name it.
-    pub fn flag(&self) -> String {
-        let flags = self.0.iter().map(|it| quote(&it.to_string_lossy()));
-        Vec::from_iter(flags.map(|it| format!("--config {it}"))).join(" ")
-    }
-
-    /// Describes it as if this process had started it: with its directory, variables and `PATH`.
-    pub fn describe(&self) -> Result<ServerSetup> {
-        let inline_config = std::env::var(INLINE_VARIABLE).ok();
-        let inline_config = inline_config.filter(|it| !it.trim().is_empty());
-        for path in self.0.iter().filter(|_| inline_config.is_none()) {
-            path.metadata().map_err(file_error("read", path))?;
-        }
-        let variables = std::env::vars_os().map(|it| it.0.to_string_lossy().into_owned());
-        let arguments = self.0.iter().map(|it| format!("-config={}", it.display()));
-        Ok(ServerSetup {
-            process: ServerProcess {
-                program: find_named_bao()?.display().to_string(),
-                arguments: arguments.collect(),
-                directory: std::env::current_dir().map_err(file_error("find", Path::new(".")))?,
-                ..ServerProcess::default()
-            },
-            inline_config,
-            variables: variables.collect(),
-            host: "127.0.0.1".to_owned(),
-        })
-    }
-}
 
 impl Installation {
     /// True if baoctl knows the server only by its configuration.
@@ -137,29 +98,4 @@ fn check_is_own(work_dir: &Path) -> Result<()> {
         );
     }
     Ok(())
-}
-
-#[async_trait]
-impl Service for OfflineServer {
-    async fn instance(&self) -> Result<Option<Instance>> {
-        Ok(None)
-    }
-
-    async fn start(&self) -> Result<()> {
-        Err(refused!(
-            "with --config, baoctl starts no server: follow the runbook migrate-host"
-        ))
-    }
-
-    async fn stop(&self) -> Result<()> {
-        Ok(())
-    }
-
-    async fn log_tail(&self, _: usize) -> Result<Vec<String>> {
-        Ok(Vec::new())
-    }
-
-    fn log_hint(&self) -> String {
-        "its container or service has its log".to_owned()
-    }
 }

@@ -177,6 +177,7 @@ fn give(name: &str, arg: &Arg) -> Option<(String, ArgMatches)> {
         "--from-snapshot=f",
         "--keep-writes",
         "--overwrite",
+        "--approve=a",
         "--out=o",
         "--schedule=daily --repo=r",
         s3,
@@ -188,7 +189,14 @@ fn give(name: &str, arg: &Arg) -> Option<(String, ArgMatches)> {
             .join(" ");
         parse(&format!("{name} {flag} {others}")).ok()
     });
-    let is_refused = ["context", "namespace", "kubeconfig", "certificate"].contains(&long);
+    let is_refused = [
+        "context",
+        "namespace",
+        "kubeconfig",
+        "certificate",
+        "config",
+    ]
+    .contains(&long);
     assert!(matches.is_some() || is_refused, "{name} {flag}");
     Some((flag, matches?))
 }

@@ -1,5 +1,8 @@
 //! Runs a program of the operator, and keeps its output in a file of the run.
 
+mod survivor;
+mod variables;
+
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, PipeReader, Read, Write};
 use std::os::unix::process::CommandExt;
@@ -14,6 +17,8 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{OFlags, fcntl_setfl};
 use rustix::process::{Pid, Signal, kill_process_group};
 
+pub use self::survivor::await_earlier;
+use self::variables::list_variables;
 use crate::action::prelude::*;
 use baoctl_core::event::{Event, Observer};
 use baoctl_core::files::{create_private_directory, open_private};
@@ -23,6 +28,8 @@ use baoctl_core::program::find_program;
 pub const OUTPUT_DIRECTORY: &str = "commands";
 /// Bytes that are kept of one program's output.
 const MAX_KEPT: u64 = 1 << 20;
+/// Lines that are shown of it. The process keeps each, for terminals that attach later.
+const MAX_SHOWN: usize = 5000;
 /// Longer lines are read in pieces.
 const MAX_LINE: u64 = 4 << 10;
 /// Lines that wait to be kept.
@@ -38,6 +45,26 @@ const GRACE: Duration = Duration::from_secs(5);
 ///
 /// A program left in the background may print for ever.
 const LAST_OUTPUT: Duration = Duration::from_secs(5);
+
+/// The use that a `command` makes of a program.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Role {
+    Run,
+    /// It changes nothing, and its output is not shown.
+    Check,
+    Undo,
+}
+
+/// A program of the operator.
+#[derive(Clone, Copy)]
+pub struct Program<'a> {
+    /// Its name and its arguments.
+    pub words: &'a [String],
+    pub role: Role,
+    pub limit: Duration,
+    /// Variables beside those of every program.
+    pub variables: &'a [(&'a str, String)],
+}
 
 /// A program that ended by itself.
 pub struct Ended {
@@ -61,75 +88,89 @@ pub fn output_path(ctx: &Context) -> PathBuf {
     ctx.file(OUTPUT_DIRECTORY).join(name)
 }
 
-/// Runs a program to its end, or kills it after `limit`.
-///
-/// Everything that it started is killed with it, also when this future is dropped. `show` passes
-/// its output on line by line.
-pub async fn run_program(
-    ctx: &Context,
-    words: &[String],
-    limit: Duration,
-    show: bool,
-) -> Result<Ended> {
-    let failed = |how: String| Error::Program {
-        program: quote_command(words),
-        how,
-    };
-    let (name, arguments) = words
-        .split_first()
-        .ok_or_else(|| failed("names no program".to_owned()))?;
-    let program = find_program(&ctx.directory, name)
-        .ok_or_else(|| failed("did not run: it is not on this machine".to_owned()))?;
-    let path = output_path(ctx);
-    let file = create_private_directory(&ctx.file(OUTPUT_DIRECTORY))
-        .and_then(|()| open_private(&path))
-        .map_err(|error| failed(format!("did not run: cannot keep its output: {error}")))?;
-    let (child, output) = spawn(ctx, &program, arguments)
-        .map_err(|error| failed(format!("did not start: {error}")))?;
-    let mut log = OutputLog {
-        file,
-        bytes: 0,
-        room: MAX_KEPT,
-        lost: None,
-    };
-    let viewer = show.then(|| (ctx.observer.clone(), ctx.step.clone()));
-    // A process that outlives this one can be found by this line.
-    let (now, id) = (jiff::Timestamp::now(), child.id());
-    log.write(format!("== {now:.3}, process {id}: {}\n", quote_command(words)).as_bytes());
-    let child = Arc::new(Mutex::new(child));
-    let _killed_when_dropped = KillOnDrop(child.clone());
-    let ended = blocking(move || Result::Ok(await_end(&child, output, viewer, limit, log)));
-    let ended = ended
-        .await?
-        .map_err(|error| failed(format!("started, but its result is unknown: {error}")))?;
-    ended.ok_or_else(|| {
-        let (seconds, path) = (limit.as_secs(), path.display());
-        let how = format!(
-            "exceeded its timeout of {seconds}s, so baoctl killed it; its output is in {path}"
-        );
-        failed(how)
-    })
-}
+impl Program<'_> {
+    /// Runs it to its end, or kills it at its limit.
+    ///
+    /// Everything that it started is killed with it, also when this future is dropped.
+    pub async fn run(&self, ctx: &Context) -> Result<Ended> {
+        let (words, limit, acts) = (self.words, self.limit, self.role != Role::Check);
+        let failed = |how: String| Error::Program {
+            program: quote_command(words),
+            how,
+        };
+        let (name, arguments) = words
+            .split_first()
+            .ok_or_else(|| failed("names no program".to_owned()))?;
+        let program = find_program(&ctx.directory, name)
+            .ok_or_else(|| failed("did not run: it is not on this machine".to_owned()))?;
+        let path = output_path(ctx);
+        let file = create_private_directory(&ctx.file(OUTPUT_DIRECTORY))
+            .and_then(|()| open_private(&path))
+            .map_err(|error| failed(format!("did not run: cannot keep its output: {error}")))?;
+        let variables = Box::pin(list_variables(ctx)).await;
+        let (child, output) = self
+            .spawn(ctx, &program, arguments, variables)
+            .map_err(|error| failed(format!("did not start: {error}")))?;
+        let mut log = OutputLog {
+            file,
+            bytes: 0,
+            room: MAX_KEPT,
+            lost: None,
+        };
+        let viewer = acts.then(|| (ctx.observer.clone(), ctx.step.clone()));
+        // A process that outlives this one can be found by this line.
+        let (now, id) = (jiff::Timestamp::now(), child.id());
+        log.write(format!("== {now:.3}, process {id}: {}\n", quote_command(words)).as_bytes());
+        let child = Arc::new(Mutex::new(child));
+        let _killed_when_dropped = KillOnDrop(child.clone());
+        let ended = blocking(move || Result::Ok(await_end(&child, output, viewer, limit, log)));
+        let ended = ended
+            .await?
+            .map_err(|error| failed(format!("started, but its result is unknown: {error}")))?;
+        ended.ok_or_else(|| {
+            // It may have answered the signal with exit code 0.
+            if acts {
+                survivor::forget(ctx);
+            }
+            let (seconds, path) = (limit.as_secs(), path.display());
+            let how = format!(
+                "exceeded its timeout of {seconds}s, so baoctl killed it; its output is in {path}"
+            );
+            failed(how)
+        })
+    }
 
-fn spawn(ctx: &Context, program: &Path, arguments: &[String]) -> io::Result<(Child, PipeReader)> {
-    let target = ctx.platform.target();
-    let (output, writer) = io::pipe()?;
-    let child = Command::new(program)
-        .args(arguments)
-        .current_dir(&ctx.directory)
-        .env("BAOCTL_RUN", ctx.run.to_string())
-        .env("BAOCTL_STEP", &ctx.step)
-        .env("BAOCTL_PLATFORM", target.platform)
-        .env("BAOCTL_CONTEXT", target.context)
-        .env("BAOCTL_NAMESPACE", target.namespace)
-        .env("BAOCTL_RELEASE", target.release)
-        .stdin(Stdio::null())
-        .stdout(writer.try_clone()?)
-        .stderr(writer)
-        // The engine handles a Ctrl-C at the terminal.
-        .process_group(0)
-        .spawn()?;
-    Ok((child, output))
+    fn spawn(
+        &self,
+        ctx: &Context,
+        program: &Path,
+        arguments: &[String],
+        variables: Vec<(&str, Option<String>)>,
+    ) -> io::Result<(Child, PipeReader)> {
+        let (output, writer) = io::pipe()?;
+        let mut command = if self.role == Role::Check {
+            let mut plain = Command::new(program);
+            plain.stdin(Stdio::null()).stderr(writer.try_clone()?);
+            plain
+        } else {
+            survivor::wrap(ctx, program, self.role, output.try_clone()?)?
+        };
+        for (name, value) in variables {
+            match value {
+                Some(value) => command.env(name, value),
+                None => command.env_remove(name),
+            };
+        }
+        let child = command
+            .args(arguments)
+            .envs(self.variables.iter().cloned())
+            .current_dir(&ctx.directory)
+            .stdout(writer)
+            // The engine handles a Ctrl-C at the terminal.
+            .process_group(0)
+            .spawn()?;
+        Ok((child, output))
+    }
 }
 
 /// Waits until the program has ended; returns `None` if it was killed at its limit.
@@ -190,10 +231,10 @@ fn read_lines(
     output: PipeReader,
     has_ended: &AtomicBool,
     lines: &SyncSender<Vec<u8>>,
-    viewer: Option<&Viewer>,
+    mut viewer: Option<&Viewer>,
 ) {
     let mut output = BufReader::new(output);
-    let mut line = Vec::new();
+    let (mut line, mut shown, mut bytes) = (Vec::new(), 0, 0);
     loop {
         // Asked before the read, which then finds all that the program printed.
         let is_last = has_ended.load(Ordering::Acquire);
@@ -209,7 +250,12 @@ fn read_lines(
             return;
         }
         if let Some((observer, step)) = viewer {
-            let (step, line) = (step.clone(), text);
+            (shown, bytes) = (shown + 1, bytes + text.len() as u64);
+            let (step, mut line) = (step.clone(), text);
+            if shown > MAX_SHOWN || bytes > MAX_KEPT {
+                "[baoctl does not show the rest of this output]".clone_into(&mut line);
+                viewer = None;
+            }
             observer.observe(&Event::Output { step, line });
         }
     }

@@ -6,8 +6,9 @@ use async_trait::async_trait;
 use tokio::process::Command;
 
 use super::{SOCKET, TrialServer, redirect_all};
-use crate::host::configuration::{Configuration, INLINE_VARIABLE};
+use crate::host::configuration::Configuration;
 use crate::host::installation::Installation;
+use crate::host::names::INLINE_VARIABLE;
 use crate::local::{NodeFiles, Service, find_instance, process, read_log_tail};
 use baoctl_core::files;
 use baoctl_platform::{Instance, Result};

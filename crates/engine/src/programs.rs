@@ -1,0 +1,207 @@
+//! The operator's programs and pauses: those that may fail, and those that run outside the steps.
+
+use tokio::time::Instant;
+
+use super::confirm::describe_approval;
+use super::execution_plan::StepAction;
+use super::run::StepOutcome;
+use super::{Engine, Error, Result, Undo};
+use baoctl_checks::context::{self, Context};
+use baoctl_checks::contract::{Evidence, UndoRole};
+use baoctl_core::event::{ApprovedBy, Event, Level, Question};
+use baoctl_core::journal::{Armed, Record};
+use baoctl_core::model::{ActionStatus, Impact};
+
+const SKIP: &str = "--skip";
+
+/// What the flags of this process say about programs and pauses.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct GivenAnswers {
+    /// True with `--skip`.
+    pub skips: bool,
+    /// The names of the pauses that `--approve` answers.
+    pub approved: Vec<String>,
+    /// The person behind that approval.
+    pub approver: Option<String>,
+}
+
+impl StepAction {
+    /// True for a program of the runbook.
+    pub fn is_program(&self) -> bool {
+        self.details.undo == UndoRole::Foreign
+    }
+
+    fn interrupts_clients(&self) -> bool {
+        self.details.impact >= Impact::Outage && !self.is_program()
+    }
+}
+
+impl Engine<'_> {
+    /// Passes the program at which the run has stopped, and returns it.
+    pub(super) fn skip_failed_program(&self) -> Result<Option<&StepAction>> {
+        let state = self.state();
+        let has_failed = |it: &&StepAction| {
+            let known = state.action(&it.step, it.index);
+            it.is_program() && known.is_some_and(|it| it.is_open())
+        };
+        let Some(action) = self.plan.list_with_last_hooks().find(has_failed) else {
+            self.note(
+                Level::Warn,
+                format!("{SKIP}: no program has failed, so none is left out"),
+            );
+            return Ok(None);
+        };
+        let by = describe_approval(ApprovedBy::Flag(SKIP));
+        self.pass(action, format!("was skipped by {by}"), Instant::now())?;
+        Ok(Some(action))
+    }
+
+    /// Continues after the failure of an optional action.
+    pub(super) fn pass_if_optional(
+        &self,
+        action: &StepAction,
+        error: Error,
+        started: Instant,
+    ) -> Result<StepOutcome> {
+        match error {
+            Error::Action { source, .. } if action.inner.is_optional() => self.pass(
+                action,
+                format!("is optional, and has failed: {source}"),
+                started,
+            ),
+            Error::EffectMissing { .. } if action.inner.is_optional() => self.pass(
+                action,
+                "is optional, and its check still fails".to_owned(),
+                started,
+            ),
+            error => Err(error),
+        }
+    }
+
+    fn pass(&self, action: &StepAction, why: String, started: Instant) -> Result<StepOutcome> {
+        let why = format!("\"{}\" {why}", action.inner.title(&self.ctx));
+        self.note(Level::Warn, why.clone());
+        self.finish_action(
+            action,
+            ActionStatus::NotApplicable,
+            started,
+            Evidence::new(why),
+        )
+    }
+
+    /// True if a rollback continues although this action has failed in it.
+    pub(super) fn may_fail_in_rollback(&self, action: &StepAction) -> bool {
+        action.is_program() && (self.answers.skips || action.inner.is_optional())
+    }
+
+    /// Records the answer to a named pause, if `--approve` gives it.
+    pub(super) fn approve_by_name(&self, action: &StepAction, question: &Question) -> Result<bool> {
+        let name = action.inner.approval_name();
+        let Some(name) = name.filter(|name| self.answers.approved.iter().any(|it| it == name))
+        else {
+            return Ok(false);
+        };
+        let mut by = format!(
+            "{} {name}",
+            describe_approval(ApprovedBy::Flag("--approve"))
+        );
+        if let Some(approver) = &self.answers.approver {
+            by = format!("{approver}, through {by}");
+        }
+        self.observer.observe(&Event::Answered {
+            number: None,
+            question: question.text.clone(),
+            answer: format!("approved by {by}"),
+        });
+        self.record(Record::Confirmed {
+            step: question.step.clone(),
+            question: question.text.clone(),
+            approved_by: by,
+        })?;
+        Ok(true)
+    }
+
+    /// Lists the programs to run before these undos: none unless they begin an outage.
+    pub(super) fn list_before_rollback(&self, undos: &[Undo<'_>]) -> &[StepAction] {
+        let state = self.state();
+        let is_new = !state.is_in_outage() && !state.has_started_undo();
+        if is_new && undos.iter().any(|it| it.0.interrupts_clients()) {
+            &self.plan.hooks.before_outage
+        } else {
+            &[]
+        }
+    }
+
+    /// Runs the programs before the outage of a rollback. A failure refuses it, and changes nothing.
+    pub async fn run_before_rollback(&self, undos: &[Undo<'_>], by: ApprovedBy) -> Result<()> {
+        for hook in self.list_before_rollback(undos) {
+            let run = async |_: &Context, _: &Armed| match self.run_in_rollback(hook).await {
+                Err(why) if self.may_fail_in_rollback(hook) => {
+                    self.note(Level::Warn, format!("{why}. The rollback continues"));
+                    Ok(())
+                }
+                end => end,
+            };
+            self.try_first(&hook.inner.title(&self.ctx), by, run)
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Runs the programs after the outage that a rollback has ended. A failure only warns.
+    pub(super) async fn run_after_rollback(&self) -> Result<()> {
+        let state = self.state();
+        let is_undone =
+            |it: &StepAction| state.action(&it.step, it.index).is_some_and(|it| it.undone);
+        let had_outage = self
+            .plan
+            .actions()
+            .any(|it| it.interrupts_clients() && is_undone(it));
+        if !had_outage || state.is_in_outage() || self.plan.starts_without_clients(&state) {
+            return Ok(());
+        }
+        for hook in &self.plan.hooks.after_outage {
+            self.record(Record::Confirmed {
+                step: hook.step.clone(),
+                question: hook.inner.title(&self.ctx),
+                approved_by: describe_approval(ApprovedBy::Consent),
+            })?;
+            if let Err(why) = self.run_in_rollback(hook).await {
+                self.note(Level::Warn, why.to_string());
+            }
+        }
+        Ok(())
+    }
+
+    async fn run_in_rollback(&self, hook: &StepAction) -> context::Result<()> {
+        self.run_aside(hook, &[("BAOCTL_ROLLBACK", true.to_string())])
+            .await
+    }
+
+    /// Runs the programs of `on-failure`. They need no journal, whose disk may be what has failed.
+    pub async fn run_on_failure(&self, variables: &[(&str, String)]) {
+        for hook in &self.plan.hooks.on_failure {
+            if let Err(why) = self.run_aside(hook, variables).await {
+                self.note(Level::Warn, format!("on-failure: {why}"));
+            }
+        }
+    }
+
+    async fn run_aside(
+        &self,
+        hook: &StepAction,
+        variables: &[(&str, String)],
+    ) -> context::Result<()> {
+        let (ctx, started) = (self.context(hook), Instant::now());
+        self.show_start(hook, hook.inner.title(&ctx));
+        let summary = tokio::select! {
+            ended = hook.inner.run_aside(&ctx, variables) => ended?,
+            _ = self.interrupt.wait(1) => return Err(context::Error::Program {
+                program: hook.inner.title(&ctx),
+                how: "was stopped by a signal".to_owned(),
+            }),
+        };
+        self.show_result(hook, ActionStatus::Done, started, &summary);
+        Ok(())
+    }
+}

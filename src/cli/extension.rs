@@ -1,0 +1,47 @@
+//! A `--runbook` that only has hooks: the command chooses its runbook as usual, and gets them last.
+
+use super::args::RunbookArgs;
+use super::target::PlatformKind;
+use crate::session::{AFTER_BAD_RUNBOOK, Exit, OrExit, Result, load_runbook};
+use crate::ui;
+use baoctl_actions::operation::{RunKind, kind_of};
+use baoctl_actions::runbook::{Extension, Loaded};
+
+impl RunbookArgs {
+    /// Sets a file with hooks aside. Its `extends` takes the place of the flag, if it is for this command and platform.
+    pub(super) fn split_extension(&mut self, kind: RunKind, platform: PlatformKind) -> Result<()> {
+        let Some(named) = &self.runbook else {
+            return Ok(());
+        };
+        let Some(extension) = Extension::find(named).or_exit(Exit::Usage, &AFTER_BAD_RUNBOOK)?
+        else {
+            return Ok(());
+        };
+        self.runbook = None;
+        if let Some(base) = extension.base() {
+            // A host has a route of its own for these.
+            let has_routes = matches!(kind, RunKind::Migrate | RunKind::Restore);
+            let fits_platform =
+                !has_routes || base.ends_with("-host") == (platform == PlatformKind::Host);
+            if fits_platform && kind_of(&load_runbook(base)?.runbook) == kind {
+                self.runbook = Some(base.to_owned());
+            } else {
+                ui::print_note(&format!(
+                    "`extends: {base}` is for another command or platform: the hooks are added to the runbook of this one"
+                ));
+            }
+        }
+        self.extension = Some(Box::new(extension));
+        Ok(())
+    }
+
+    /// Adds those hooks to the runbook that the command has chosen.
+    pub(super) fn extend(&self, chosen: Loaded) -> Result<Loaded> {
+        match &self.extension {
+            Some(it) => it
+                .apply(&chosen)
+                .or_exit(Exit::Usage, &AFTER_BAD_RUNBOOK[1..]),
+            None => Ok(chosen),
+        }
+    }
+}
