@@ -198,17 +198,40 @@ fn rehearsal_and_dry_run_only_show_the_programs() {
         .expect_words(&["write-store", "./page.sh"]);
 }
 
+/// The process keeps each line that it shows.
+#[test]
+fn long_output_is_not_shown_to_its_end() {
+    let target = TestTarget::with_source(&["--entries", "50"]);
+    let book = write_plain(&target, "run: [seq, '2000000'], impact: read");
+    let events = run(&target, &["runbook", "run", &book], &[])
+        .expect_code(0)
+        .events();
+    let lines = Vec::from_iter(events.iter().filter(|it| it["event"] == "output"));
+    assert_eq!(lines.len(), 5001);
+    assert!(
+        lines[5000]["line"]
+            .to_string()
+            .contains("does not show the rest")
+    );
+}
+
+/// Writes a runbook with only one program, and returns its path.
+fn write_plain(target: &TestTarget, parameters: &str) -> String {
+    let text = format!(
+        "version: 1\nname: own\ntitle: A record\nreplicas: 1\nsteps:\n  - id: record\n    title: Open it\n    \
+         rollback: withdraws it\n    actions:\n      - command: {{title: open it, {parameters}}}\n"
+    );
+    let book = target.path("own.yaml");
+    fs::write(&book, text).unwrap();
+    book.display().to_string()
+}
+
 /// Kills a run while its program sleeps. That then prints more than a pipe holds, and opens a record.
 fn kill_during_program(parameters: &str) -> TestTarget {
     let target = TestTarget::with_source(&["--entries", "50"]);
     let run = "[sh, -ec, 'touch began; sleep 2; seq 100000; echo open >>records']";
-    let text = format!(
-        "version: 1\nname: own\ntitle: A record\nreplicas: 1\nsteps:\n  - id: record\n    title: Open it\n    \
-         rollback: withdraws it\n    actions:\n      - command: {{title: open it, run: {run}, {parameters}}}\n"
-    );
-    let book = target.path("own.yaml");
-    fs::write(&book, text).unwrap();
-    let running = target.start(&["runbook", "run", book.to_str().unwrap(), "--yes"]);
+    let book = write_plain(&target, &format!("run: {run}, {parameters}"));
+    let running = target.start(&["runbook", "run", &book, "--yes"]);
     soon("the program", || target.path("began").exists());
     running.signal(9);
     assert_eq!(running.end(), -9);

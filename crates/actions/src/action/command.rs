@@ -221,7 +221,9 @@ impl Action for Command {
 
     async fn undo(&self, ctx: &Context, _: Armed) -> Result<Remark> {
         await_earlier(ctx, self.limit).await?;
-        if self.undo.is_empty() {
+        // A hook before the outage is withdrawn also if its check had found nothing to do.
+        let known = ctx.state.action(&ctx.step, ctx.action_index);
+        if self.undo.is_empty() || known.is_none_or(|it| it.intents == 0) {
             return Ok(format!("\"{}\" runs again", self.title).into());
         }
         Ok(Self::run_successfully(ctx, self.program(Role::Undo))
