@@ -1,4 +1,4 @@
-//! One release goes through the commands in the order of the README.
+//! One release goes through the commands in the order of `docs/guide/whole-way.md`.
 
 use std::cell::Cell;
 

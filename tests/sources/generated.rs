@@ -106,7 +106,7 @@ fn every_check_is_in_the_reference() {
     check_ids(&source.join("checks/src/check"), &mut ids);
     check_ids(&source.join("kubernetes/src/inspect"), &mut ids);
     assert!(ids.len() > 40, "{ids:?}");
-    let reference = committed("docs/reference/checks.md") + &committed("docs/guide/health.md");
+    let reference = committed("docs/reference/checks.md");
     for id in ids {
         assert!(reference.contains(&format!("`{id}`")), "{id}");
     }
@@ -122,7 +122,7 @@ fn tests_named_in_traps_and_guarantees_exist() {
         .unwrap();
     let names = String::from_utf8(found.stdout).unwrap();
     let names: BTreeSet<&str> = names.lines().collect();
-    let traps = committed("docs/traps.md") + &committed("docs/guarantees.md");
+    let traps = committed("docs/traps.md") + &committed("docs/guarantee-tests.md");
     let quoted = traps.split('`').skip(1).step_by(2);
     // Names of tests are sentences. Other names, of settings and functions, are shorter.
     let is_test = |it: &&str| {
