@@ -7,12 +7,31 @@ use crate::session::{Exit, Result};
 
 macro_rules! topics {
     ($($name:literal $file:literal,)*) => {
-        [$(($name, include_str!(concat!("../../docs/", $file)))),*]
+        &[$(Topic { name: $name, file: $file, text: include_str!(concat!("../../docs/", $file)) }),*]
     };
 }
 
+/// A page of the manual, or a file that it refers to.
+struct Topic {
+    name: &'static str,
+    file: &'static str,
+    text: &'static str,
+}
+
+/// The index of the manual, which is also that of the book.
+const SUMMARY: &str = include_str!("../../docs/SUMMARY.md");
+
 /// The pages by the names that messages use.
-const TOPICS: [(&str, &str); 53] = topics![
+const TOPICS: &[Topic] = topics![
+    "overview" "overview.md",
+    "install" "guide/install.md",
+    "quick-start" "guide/quick-start.md",
+    "concepts" "guide/concepts.md",
+    "routes" "guide/routes.md",
+    "troubleshoot" "guide/troubleshoot.md",
+    "flags" "reference/flags.md",
+    "host-details" "reference/hosts.md",
+    "land" "reference/land.md",
     "whole-way" "guide/whole-way.md",
     "terminal" "guide/at-a-terminal.md",
     "platforms" "platforms.md",
@@ -68,25 +87,70 @@ const TOPICS: [(&str, &str); 53] = topics![
     "guard-policy" "guard.yaml",
 ];
 
-/// Print a guide, the token's policy or the Kubernetes Role
+/// Print a page of the manual, the token's policy or the Kubernetes Role
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
   baoctl docs rescue | less
   baoctl docs policy | bao policy write baoctl -")]
 pub struct Args {
-    /// The page; without one, the list of pages
-    #[arg(value_parser = PossibleValuesParser::new(TOPICS.map(|it| it.0)))]
+    /// The page; without one, the index of the manual
+    #[arg(value_parser = PossibleValuesParser::new(TOPICS.iter().map(|it| it.name)))]
+    #[arg(hide_possible_values = true)]
     topic: Option<String>,
 }
 
 pub(super) fn run(args: &Args) -> Result<Exit> {
-    if let Some((_, text)) = TOPICS.iter().find(|it| Some(it.0) == args.topic.as_deref()) {
-        return print_document(text);
+    let named = args.topic.as_deref();
+    match TOPICS.iter().find(|it| Some(it.name) == named) {
+        Some(topic) => print_document(topic.text),
+        None => print_document(&format_index()),
     }
-    let line = |(name, text): (&str, &str)| {
-        let title = text.lines().next().unwrap_or_default();
-        format!("{name:<19}{}\n", title.trim_start_matches(['#', ' ']))
-    };
-    print_document(&TOPICS.map(line).concat())
+}
+
+/// Returns the title and the file of a link in the index.
+fn parse_link(line: &str) -> Option<(&str, &str)> {
+    line.split_once('[')?.1.strip_suffix(')')?.split_once("](")
+}
+
+/// Lists the topics by chapter, and then the files that are no pages.
+fn format_index() -> String {
+    let mut index = "`baoctl docs NAME` prints one of these pages.\n\n".to_owned();
+    let format_row = |topic: &Topic, title: &str| format!("  {:<19}{title}\n", topic.name);
+    for line in SUMMARY.lines().skip(1) {
+        if let Some(chapter) = line.strip_prefix("# ") {
+            index.extend(["\n", chapter, "\n"]);
+        } else if let Some((title, file)) = parse_link(line) {
+            let topic = TOPICS.iter().find(|it| it.file == file);
+            index.extend(topic.map(|it| format_row(it, title)));
+        }
+    }
+    index.push_str("\nFiles to apply\n");
+    for topic in TOPICS.iter().filter(|it| !SUMMARY.contains(it.file)) {
+        let first = topic.text.lines().next();
+        let comment = first.and_then(|it| it.strip_prefix("# "));
+        let title = comment.map_or(topic.file, |it| it.trim_end_matches([':', '.']));
+        index.push_str(&format_row(topic, title));
+    }
+    index
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_page_for_users_is_a_topic_and_each_topic_is_in_the_index() {
+        let (for_users, _) = SUMMARY.split_once("# For contributors").unwrap();
+        for (_, file) in for_users.lines().filter_map(parse_link) {
+            assert!(TOPICS.iter().any(|it| it.file == file), "{file}");
+        }
+        let index = format_index();
+        let (pages, files) = index.split_once("Files to apply").unwrap();
+        for topic in TOPICS {
+            let is_page = topic.file.rsplit('.').next() == Some("md");
+            let part = if is_page { pages } else { files };
+            assert!(part.contains(&format!("\n  {} ", topic.name)), "{index}");
+        }
+    }
 }
