@@ -1,5 +1,5 @@
 # Two commands do all the set-up: `make rehearse` and `make test`.
-.PHONY: promtool bench-cluster bench-host mutants explore myhostname encryption moto etcd postgresql consul conda kustomize helm install dist fuzz rehearse check nextest test test-more test-root test-full test-tools e2e-tools drawn draw draw-short draw-e2e lint deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
+.PHONY: promtool bench-cluster bench-host mutants explore myhostname encryption moto etcd postgresql consul conda kustomize helm install dist fuzz rehearse check nextest test test-more test-root test-full test-tools e2e-tools drawn draw draw-short draw-e2e lint book links deny bench generated picture bao e2e e2e-full cluster-up cluster-down clean
 
 BAO := .cache/bao/2.6.2/bao
 # Serves from `pebbledb`, which 2.6 does not have, and not from `file`.
@@ -18,6 +18,7 @@ RATTLER := .cache/tools/rattler
 DENY_VERSION := 0.19.0
 DENY := .cache/tools/cargo-deny-$(DENY_VERSION)/bin/cargo-deny
 SCRIPT_LINTERS := .cache/tools/script-linters/bin
+BOOK_TOOLS := .cache/tools/mdbook-0.5.2-lychee-0.23.0/bin
 NEXTEST := .cache/tools/cargo-nextest-0.9.132/bin/cargo-nextest
 MUTANTS := .cache/tools/cargo-mutants-27.1.0/bin/cargo-mutants
 # Programs of tests/ but for the long ones and those that need a cluster.
@@ -205,13 +206,21 @@ nextest: $(NEXTEST)
 $(NEXTEST):
 	$(MAKE) --no-print-directory conda INTO=$(NEXTEST:%/bin/cargo-nextest=%) PACKAGES=cargo-nextest==0.9.132
 
-## Format, clippy, ruff, shellcheck and actionlint; licences, duplicates and sources of the dependencies.
-lint: deny $(SCRIPT_LINTERS)/actionlint
+## Format, clippy, ruff, shellcheck and actionlint; licences, duplicates and sources of the dependencies; the manual.
+lint: deny book links $(SCRIPT_LINTERS)/actionlint
 	.ci/lint-scripts $(SCRIPT_LINTERS)
 	$(SCRIPT_LINTERS)/actionlint -shellcheck $(SCRIPT_LINTERS)/shellcheck
 	cargo fmt --all --check
 	cargo clippy --locked --all-targets -- -D warnings
 	cargo clippy --locked --test e2e --test host --test kubernetes_lock -- -D warnings
+
+## The manual as a book with search, in target/book.
+book: $(BOOK_TOOLS)/mdbook
+	$(BOOK_TOOLS)/mdbook build
+
+## Tests that each link in the Markdown files leads to a file and a heading. It asks no web site.
+links: $(BOOK_TOOLS)/mdbook
+	$(BOOK_TOOLS)/lychee --offline --include-fragments --no-progress $$(git ls-files '*.md')
 
 deny: $(DENY)
 	$(DENY) check bans licenses sources
@@ -345,6 +354,9 @@ $(DENY):
 
 $(SCRIPT_LINTERS)/actionlint:
 	$(MAKE) --no-print-directory conda INTO=$(abspath $(SCRIPT_LINTERS)/..) PACKAGES="ruff shellcheck actionlint"
+
+$(BOOK_TOOLS)/mdbook:
+	$(MAKE) --no-print-directory conda INTO=$(abspath $(BOOK_TOOLS)/..) PACKAGES="mdbook==0.5.2 lychee==0.23.0"
 
 clean:
 	cargo clean
