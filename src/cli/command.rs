@@ -61,7 +61,7 @@ Exit codes:
  10  the run failed in the outage, and has rolled itself back
   129, 130, 143  stopped by SIGHUP, SIGINT, SIGTERM; `baoctl resume` continues
 
-Documentation: `baoctl docs` lists the guides, and `man baoctl` has the commands";
+Documentation: `baoctl docs` has the manual, and `man baoctl` has the commands";
 
 /// The commands with a check that `--accept` names.
 const ACCEPTING: [&str; 5] = [
@@ -246,10 +246,10 @@ fn command_line() -> clap::Command {
     }
     for name in TASKS.iter().flat_map(|(_, names)| *names) {
         command = command.mut_subcommand(name, |of| {
-            shorten_help(of).mut_args(|arg| {
+            shorten_help(of.mut_args(|arg| {
                 let is_hidden = arg.is_hide_set() || is_useless(name, arg.get_id().as_str());
                 arg.hide(is_hidden)
-            })
+            }))
         });
     }
     let mut template = "{about}\n\n{usage-heading} {usage}\n".to_owned();

@@ -4,36 +4,99 @@ use clap::{Arg, Command};
 
 use super::target::RELEASE;
 
-/// The flags that few runs need.
-const RARE: [&str; 10] = [
-    "kubeconfig",
-    "work_dir",
-    "journal",
-    "keys_command",
-    "keys_fd",
-    "unseal_secret",
-    "cluster_dir",
+/// The headings whose flags `baoctl docs flags` describes once for all commands.
+const SHARED_HEADINGS: [&str; 3] = ["Target", "Keys", RELEASE];
+
+/// The other flags that most commands have, and those that few runs need.
+const RARE: &[&str] = &[
+    "accept",
     "accept_single_backup",
+    "cluster_dir",
+    "confirm_outage",
     "from",
+    "json",
+    "lose_audit",
+    "lose_writes_of",
+    "no_rollback",
     "quiet",
+    "standby_reads",
+    "verbose",
+    "yes",
 ];
 
-/// Leaves to `--help` the examples, the rare flags, and all but the first sentence about each flag.
+/// The flags that are rare in one command, and may be usual in another.
+const RARE_IN: [(&str, &[&str]); 5] = [
+    ("backup", &["s3_host", "s3_secret"]),
+    ("repair", &["certificate", "runbook", "until"]),
+    ("migrate-raft", &["source", "take_services"]),
+    (
+        "restore",
+        &["runbook", "until", "max_outage", "gone", "cluster_id"],
+    ),
+    (
+        "rehearse",
+        &[
+            "large",
+            "namespaces",
+            "shares",
+            "threshold",
+            "source",
+            "cluster_id",
+            "until",
+            "max_outage",
+        ],
+    ),
+];
+
+/// The usual ways to name a target, by the id of their flag.
+const TARGETS: [(&str, &str); 4] = [
+    ("context", "--context NAME -n NAMESPACE"),
+    ("unit", "--unit NAME"),
+    ("host", "--host A,B,C"),
+    ("config", "--config PATH"),
+];
+
+/// Leaves to `--help` the examples, the shared and rare flags, and all but the first sentence about each flag.
 pub(super) fn shorten_help(mut command: Command) -> Command {
+    let footer = format_footer(&command);
     if let Some(examples) = command.get_after_help().cloned() {
-        command = command
-            .after_long_help(examples)
-            .after_help("`--help` has all flags, and examples.");
+        command = command.after_long_help(examples).after_help(footer);
     }
-    command.mut_args(shorten_flag).mut_subcommands(shorten_help)
+    let own = RARE_IN.iter().find(|it| it.0 == command.get_name());
+    let own = own.map_or_default(|it| it.1);
+    let command = command.mut_args(|flag| shorten_flag(flag, own));
+    command.mut_subcommands(shorten_help)
 }
 
-fn shorten_flag(flag: Arg) -> Arg {
+/// Names the shared flags that nearly each call of this command needs, and where the others are.
+fn format_footer(command: &Command) -> String {
+    let offered = command.get_arguments().filter(|it| !it.is_hide_set());
+    let offered: Vec<&str> = offered.map(|it| it.get_id().as_str()).collect();
+    let targets = TARGETS.iter().filter(|it| offered.contains(&it.0));
+    let targets: Vec<&str> = targets.map(|it| it.1).collect();
+    let mut lines = Vec::new();
+    if !targets.is_empty() {
+        lines.push(format!("Target:  {}", targets.join(" | ")));
+    }
+    if offered.contains(&"keys_file") {
+        lines.push("Keys:    --keys-file FILE | --ask-keys".to_owned());
+    }
+    let shared = if lines.is_empty() {
+        ""
+    } else {
+        " `baoctl docs flags` has those that commands share."
+    };
+    lines.push(format!("`--help` has all flags, and examples.{shared}"));
+    lines.join("\n")
+}
+
+fn shorten_flag(flag: Arg, own_rare: &[&str]) -> Arg {
     let Some(whole) = flag.get_help().map(ToString::to_string) else {
         return flag;
     };
-    let is_rare =
-        flag.get_help_heading() == Some(RELEASE) || RARE.contains(&flag.get_id().as_str());
+    let (id, heading) = (flag.get_id().as_str(), flag.get_help_heading());
+    let is_shared = heading.is_some_and(|it| SHARED_HEADINGS.contains(&it));
+    let is_rare = is_shared || RARE.contains(&id) || own_rare.contains(&id);
     let long = flag
         .get_long_help()
         .cloned()

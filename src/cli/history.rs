@@ -15,6 +15,10 @@ use baoctl_actions::operation;
 /// that, or by its command. It calls a rollback possible only after the checks that the rollback makes
 /// before its question. They read the old data, and need the keys.
 #[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  baoctl history --context prod -n vault
+  baoctl history --context prod -n vault --json")]
 pub struct Args {
     #[command(flatten)]
     target: TargetArgs,

@@ -12,7 +12,7 @@ use baoctl_checks::context::RunInputs;
 /// namespace, and the outage starts. You can stop it at any time: `baoctl resume` continues, `baoctl rollback` returns to
 /// the old storage.
 ///
-/// At a terminal it asks for what the flags do not say: the server, its keys, the route and the reads. With --yes, with
+/// At a terminal it asks for what the flags do not say: the server, its keys and the route. With --yes, with
 /// --json or without a terminal it asks for none of these, and follows the nine steps of the runbook migrate-raft.
 ///
 /// A server with auto-unseal keeps its seal, and needs no recovery keys: see `baoctl docs auto-unseal`.

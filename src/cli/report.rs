@@ -17,6 +17,10 @@ use baoctl_core::journal;
 ///
 /// It lists each action with its time, the comparison of the data, and your remaining manual steps.
 #[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  baoctl report --context prod -n vault > report.md
+  baoctl report migrate-raft --context prod -n vault")]
 pub struct Args {
     /// Run from `baoctl history`: its id, or its command [default: the newest]
     #[arg(value_name = "RUN")]

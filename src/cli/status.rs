@@ -31,6 +31,10 @@ use baoctl_platform::standbys::{drops_setting, forwards_reads};
 ///
 /// The first line says whether clients are served. It also shows which process runs the migration, and changes nothing.
 #[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  baoctl status --context prod -n vault
+  baoctl status --host bao-1,bao-2,bao-3 --json")]
 pub struct Args {
     /// Show this run instead of the newest
     #[arg(long = "run", hide = true)]

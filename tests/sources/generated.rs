@@ -59,6 +59,22 @@ fn manual_pages_are_committed() {
 }
 
 #[test]
+fn short_help_of_each_command_fits_on_a_screen() {
+    let help = baoctl(&["-h"]);
+    let (listed, _) = help.split_once("\nOptions:").unwrap();
+    let listed = listed.lines().filter_map(|it| it.strip_prefix("  "));
+    for command in listed.filter_map(|it| it.split(' ').next().filter(|it| !it.is_empty())) {
+        let short = baoctl(&[command, "-h"]);
+        assert!(short.lines().count() <= 24, "{short}");
+        // The flags that it leaves out must not be missing from both.
+        for flag in ["--context", "--keys-file"] {
+            let is_offered = baoctl(&[command, "--help"]).contains(&format!(" {flag} <"));
+            assert_eq!(short.contains(&format!(" {flag} ")), is_offered, "{short}");
+        }
+    }
+}
+
+#[test]
 fn exit_codes_of_the_help_are_in_the_reference() {
     let help = baoctl(&["--help"]);
     let reference = committed("docs/reference/exit-codes.md");

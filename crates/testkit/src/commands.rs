@@ -45,7 +45,7 @@ pub fn assert_complete(coverage: Coverage, flag: &str, baoctl: &str) {
     let (listed, _) = help.split_once("\nOptions:").unwrap();
     let listed = listed.lines().filter_map(|it| it.strip_prefix("  "));
     let listed = listed.filter_map(|it| it.split(' ').next().filter(|it| !it.is_empty()));
-    let has_flag = |it: &&str| read(baoctl, &[it, "-h"]).contains(&format!(" {flag} <"));
+    let has_flag = |it: &&str| read(baoctl, &[it, "--help"]).contains(&format!(" {flag} <"));
     let offered: BTreeSet<&str> = listed.filter(has_flag).collect();
     let covered = coverage.iter().flat_map(|it| it.1.iter().copied());
     assert_eq!(offered, covered.collect());
