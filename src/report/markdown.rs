@@ -6,7 +6,10 @@ pub(super) fn line(out: &mut String, text: &str) {
     out.extend([text, "\n"]);
 }
 
+/// Writes a row of a table. There a `|` needs its backslash even within code.
 pub(super) fn row(out: &mut String, cells: &[&str]) {
+    let escape_bars = |cell: &&str| cell.replace("\\|", "|").replace('|', "\\|");
+    let cells: Vec<String> = cells.iter().map(escape_bars).collect();
     line(out, &format!("| {} |", cells.join(" | ")));
 }
 
@@ -44,9 +47,22 @@ pub(super) fn code(out: &mut String, lines: &[String], indent: &str) {
     line(out, &format!("{indent}{fence}\n"));
 }
 
-/// Escapes recorded text for one line of Markdown.
+/// Escapes recorded text for one line of Markdown. Text between backquotes stays code.
 pub(super) fn escape(text: &str) -> String {
     let text = text::clean_line(text);
+    let parts: Vec<&str> = text.split('`').collect();
+    // Backquotes in a row would pair in another way, and renderers differ about `\|` within code.
+    if parts.len().is_multiple_of(2) || text.contains("``") || text.contains("\\|") {
+        return escape_prose(&text);
+    }
+    let escape_part = |(index, part): (usize, &str)| match index % 2 {
+        0 => escape_prose(part),
+        _ => format!("`{part}`"),
+    };
+    parts.into_iter().enumerate().map(escape_part).collect()
+}
+
+fn escape_prose(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 8);
     for c in text.chars() {
         match c {
@@ -69,9 +85,26 @@ mod tests {
     fn recorded_text_is_escaped() {
         assert_eq!(
             escape("a|b\nc <img> *x* [y](z) `k`"),
-            "a\\|b \\| c &lt;img\\> \\*x\\* \\[y\\](z) \\`k\\`"
+            "a\\|b \\| c &lt;img\\> \\*x\\* \\[y\\](z) `k`"
         );
         assert_eq!(escape("&lt; \u{1b}[31m"), "&amp;lt; \u{fffd}\\[31m");
+    }
+
+    #[test]
+    fn command_in_backquotes_stays_code() {
+        let task = "to do: `baoctl docs guard-policy | kubectl apply -f a_b` *now*";
+        let escaped = escape(task);
+        assert_eq!(escaped, task.replace('*', "\\*"));
+        let mut out = String::new();
+        row(&mut out, &[&escape("a|b `c|d`")]);
+        assert_eq!(out, "| a\\|b `c\\|d` |\n");
+    }
+
+    #[test]
+    fn backquotes_that_do_not_pair_are_escaped() {
+        assert_eq!(escape("`a` `<b>"), "\\`a\\` \\`&lt;b\\>");
+        assert_eq!(escape("`a``<b>`"), "\\`a\\`\\`&lt;b\\>\\`");
+        assert_eq!(escape("`a\\|b`"), "\\`a\\\\\\|b\\`");
     }
 
     #[test]

@@ -184,6 +184,18 @@ fn write_comparison(out: &mut String, summary: &Summary) {
         0 => "0".to_owned(),
         number => format!("**{number}**, must be 0"),
     };
+    let all = [
+        parity.identical,
+        parity.rewritten,
+        parity.new,
+        parity.volatile,
+        parity.written,
+        parity.deleted,
+        parity.expired,
+        parity.missing,
+        parity.unexplained,
+    ];
+    let all: u64 = all.iter().sum();
     let comparison = format!(
         "{verdict} Entries in the source: {entries}.
 
@@ -201,7 +213,8 @@ Voters compared, each by a snapshot of its own store: {compared}.
 | deleted | {} | deleted by clients after the outage |
 | expired | {} | expired leases and their tokens |
 | missing | {} | in the source and not in the cluster |
-| unexplained | {} | different for no known reason |",
+| unexplained | {} | different for no known reason |
+| **all** | **{all}** | the {entries} entries of the source, and those that only the cluster has |",
         parity.identical,
         parity.rewritten,
         parity.new,

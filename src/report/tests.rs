@@ -330,6 +330,7 @@ fn report_shows_comparison_outage_steps_and_calls() {
         "Voters compared, each by a snapshot of its own store: openbao-0.",
         "| identical | 200 | same key, same bytes |",
         "| missing | 0 | in the source and not in the cluster |",
+        "** | the 203 entries of the source, and those that only the cluster has |",
         "| switch/seal-source | 0.",
         "| **all** | **",
         "seal-source: calls\n\n  ```text\n  openbao-0: PUT sys/seal\n  ```\n",

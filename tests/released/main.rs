@@ -104,7 +104,7 @@ fn report_has_the_tasks_that_the_release_named() {
         let (report, recorded) = read_reports(&format!("{name}.finished"));
         for task in recorded.lines().filter(|it| it.starts_with("- to do: ")) {
             // The rest has commands and hints, which may get better.
-            let start: String = task.chars().take(40).collect();
+            let start: String = task.replace("\\`", "`").chars().take(40).collect();
             assert!(report.contains(&start), "{name} lacks `{task}`: {report}");
             count += 1;
         }
