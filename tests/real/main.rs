@@ -34,6 +34,7 @@ mod own_runbook;
 mod pebbledb;
 mod postgres;
 mod pruning;
+mod quick_start;
 mod released;
 mod replay;
 mod rescue;

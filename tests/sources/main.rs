@@ -10,6 +10,7 @@ mod armed;
 mod commands;
 mod generated;
 mod layers;
+mod manual;
 mod words;
 
 use baoctl_testkit::printed;

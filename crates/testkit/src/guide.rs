@@ -5,6 +5,15 @@ pub const IMAGE: &str = "ghcr.io/OWNER/baoctl:VERSION";
 
 const CONTAINERS: &str = include_str!("../../../docs/guide/migrate-in-a-container.md");
 
+/// Returns the lines of a page's shell blocks, with each continued line joined to one.
+pub fn list_shell_lines(page: &str) -> Vec<String> {
+    let blocks = page.split("```sh\n").skip(1);
+    let blocks = blocks.map(|it| it.split("```").next().unwrap().replace("\\\n", ""));
+    let text: String = blocks.collect();
+    let lines = text.lines().map(str::trim).filter(|it| !it.is_empty());
+    lines.map(str::to_owned).collect()
+}
+
 /// Returns the blocks of code under a heading of the guide for containers.
 #[track_caller]
 pub fn list_blocks(heading: &str) -> Vec<&'static str> {

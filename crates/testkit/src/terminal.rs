@@ -81,6 +81,15 @@ impl Session {
         rows.join("\n").trim_end().to_owned()
     }
 
+    /// Returns the transcript of a command that has ended, once its last output is read.
+    pub fn transcript_at_end(&self) -> String {
+        let start = Instant::now();
+        while Arc::strong_count(&self.text) > 1 && start.elapsed().as_secs() < 5 {
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        self.transcript()
+    }
+
     /// Waits for text after the first `from` bytes, and returns its end.
     #[track_caller]
     pub fn expect(&self, from: usize, words: &str) -> usize {
