@@ -70,9 +70,16 @@ fn measure(entries: usize, runs: usize) {
         let [ours, theirs] = [index, 2].map(|it| find(it, |it| it.seconds));
         let target = Target::below(ours / theirs, 0.5, "x");
         table.row(&format!("{name}, seconds"), ours, theirs, Some(target));
-        let [ours, theirs] = [index, 2].map(|it| find(it, |it| it.peak_mib));
+        let own_peak: fn(&Used) -> f64 = |it| it.own_peak_mib.unwrap_or(it.peak_mib);
+        let [ours, theirs] = [index, 2].map(|it| find(it, own_peak));
         let target = Target::below(ours, 100.0, "MiB");
         table.row(&format!("{name}, peak MiB"), ours, theirs, Some(target));
+        table.row(
+            "  or of the trial's bao",
+            find(index, |it| it.peak_mib),
+            theirs,
+            None,
+        );
     }
     table.print();
 }

@@ -183,6 +183,7 @@ fn restore_and_get(keys: &Keys) -> Used {
         &["operator", "raft", "snapshot", "save", "native.snap"],
     ));
     Used {
+        own_peak_mib: None,
         seconds,
         peak_mib: peak.unwrap_or(f64::NAN) / 1024.0,
     }

@@ -5,7 +5,7 @@ use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use nix::sys::resource::{UsageWho, getrusage};
 
@@ -14,7 +14,10 @@ const MEASURE: &str = "--measure";
 /// Time and memory that a run took.
 pub struct Used {
     pub seconds: f64,
+    /// The largest peak among the program and the processes that it has started.
     pub peak_mib: f64,
+    /// The peak of the program alone. It needs Linux.
+    pub own_peak_mib: Option<f64>,
 }
 
 /// Measures a program and exits, if [`run`] started this process. Call it first in `main`.
@@ -52,7 +55,11 @@ pub fn run(program: &OsStr, arguments: &[&OsStr], directory: &Path) -> Used {
     let said = String::from_utf8_lossy(&output.stdout);
     let mut figures = said.split_whitespace().map(str::parse::<f64>);
     match (output.status.success(), figures.next(), figures.next()) {
-        (true, Some(Ok(seconds)), Some(Ok(peak_mib))) => Used { seconds, peak_mib },
+        (true, Some(Ok(seconds)), Some(Ok(peak_mib))) => Used {
+            seconds,
+            peak_mib,
+            own_peak_mib: figures.next().and_then(Result::ok),
+        },
         _ => panic!(
             "{} failed: {}",
             program.display(),
@@ -91,8 +98,20 @@ fn measure(log: &OsStr, program: &OsStr, arguments: &[std::ffi::OsString]) {
         .stdout(log.try_clone().expect("a log"))
         .stderr(log);
     let begin = Instant::now();
-    let status = command.status().expect("the program runs");
+    let mut child = command.spawn().expect("the program runs");
+    let id = child.id();
+    let watcher = std::thread::spawn(move || {
+        let peaks = std::iter::from_fn(|| read_peak(id));
+        peaks
+            .inspect(|_| std::thread::sleep(Duration::from_millis(20)))
+            .last()
+    });
+    let status = child.wait().expect("the program ends");
     let seconds = begin.elapsed().as_secs_f64();
+    let own = watcher
+        .join()
+        .expect("the watcher ends")
+        .map_or_default(|it| it.to_string());
     let usage = getrusage(UsageWho::RUSAGE_CHILDREN).expect("the kernel reports the usage");
     // Linux counts KiB, macOS bytes.
     let bytes = if cfg!(target_os = "macos") {
@@ -101,7 +120,7 @@ fn measure(log: &OsStr, program: &OsStr, arguments: &[std::ffi::OsString]) {
         1024.0
     };
     println!(
-        "{seconds} {}",
+        "{seconds} {} {own}",
         usage.max_rss() as f64 * bytes / 1024.0 / 1024.0
     );
     std::process::exit(status.code().unwrap_or(1));

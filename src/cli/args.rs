@@ -219,10 +219,10 @@ pub struct StepArgs {
     #[arg(long, conflicts_with = "max_outage", hide_short_help = true)]
     pub(super) no_rollback: bool,
     /// Answer yes to the pause with this name in your runbook
-    #[arg(long, value_name = "NAME", hide_short_help = true)]
+    #[arg(long, value_name = "NAME")]
     approve: Vec<String>,
     /// Record this person as the one who has approved, beside the user of this process
-    #[arg(long, value_name = "WHO", requires = "approve", hide_short_help = true)]
+    #[arg(long, value_name = "WHO", requires = "approve")]
     approver: Option<String>,
 }
 

@@ -14,6 +14,7 @@ use crate::session::{
 };
 use baoctl_actions::action::{check_next_start, check_sealed_entries};
 use baoctl_actions::operation::RunKind;
+use baoctl_actions::runbook::Loaded;
 use baoctl_checks::check::{AddressTest, HealthCheck};
 use baoctl_checks::context::{Context, DataOrigin, RunInputs};
 use baoctl_checks::{check, context};
@@ -64,16 +65,12 @@ pub struct Args {
     output: OutputArgs,
 }
 
-pub(super) async fn run(mut args: Args) -> Result<Exit> {
-    let work = Box::pin(find_work(&args.target, &args.output)).await?;
-    if matches!(work, OfflineWork::Nothing) {
-        return Ok(Exit::Done);
-    }
+/// Loads the runbook whose checks are made.
+fn choose_runbook(args: &mut Args) -> Result<Loaded> {
     let kind = args
         .vault
         .as_ref()
         .map_or(args.snapshot.kind(), |_| RunKind::Vault);
-    let is_named = args.runbook.runbook.is_some();
     args.runbook.split_extension(kind, args.target.kind())?;
     let named = args.runbook.runbook.as_deref();
     let runbook = if args.vault.is_some() {
@@ -82,7 +79,16 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         let named = args.target.runbook(args.snapshot.kind(), named);
         args.snapshot.load_runbook(named)?
     };
-    let runbook = args.runbook.extend(args.runbook.set_voters(runbook)?)?;
+    args.runbook.extend(args.runbook.set_voters(runbook)?)
+}
+
+pub(super) async fn run(mut args: Args) -> Result<Exit> {
+    let work = Box::pin(find_work(&args.target, &args.output)).await?;
+    if matches!(work, OfflineWork::Nothing) {
+        return Ok(Exit::Done);
+    }
+    let is_named = args.runbook.runbook.is_some();
+    let runbook = choose_runbook(&mut args)?;
     args.target.vault = args.vault;
     let snapshot = args.snapshot.source()?;
     let names_run = is_named || snapshot.is_some() || args.target.vault.is_some();

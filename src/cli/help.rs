@@ -11,6 +11,8 @@ const SHARED_HEADINGS: [&str; 3] = ["Target", "Keys", RELEASE];
 const RARE: &[&str] = &[
     "accept",
     "accept_single_backup",
+    "approve",
+    "approver",
     "cluster_dir",
     "confirm_outage",
     "from",
@@ -25,7 +27,9 @@ const RARE: &[&str] = &[
 ];
 
 /// The flags that are rare in one command, and may be usual in another.
-const RARE_IN: [(&str, &[&str]); 5] = [
+const RARE_IN: [(&str, &[&str]); 7] = [
+    ("resume", &["runbook", "skip"]),
+    ("rollback", &["runbook", "skip"]),
     ("backup", &["s3_host", "s3_secret"]),
     ("repair", &["certificate", "runbook", "until"]),
     ("migrate-raft", &["source", "take_services"]),
@@ -37,6 +41,7 @@ const RARE_IN: [(&str, &[&str]); 5] = [
         "rehearse",
         &[
             "large",
+            "run_programs",
             "namespaces",
             "shares",
             "threshold",

@@ -33,6 +33,7 @@ Examples:
 
   # After the rollback of `scale`, that of the migration before it
   baoctl rollback migrate-raft --context prod -n vault --export last.snap")]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of its own")]
 pub struct Args {
     /// Run from `baoctl history`: its id, or its command [default: the newest]
     #[arg(value_name = "RUN")]

@@ -90,28 +90,13 @@ fn next_commands(
     let mut next: Vec<String> = match (error, error.remedy()) {
         (Error::NoSuchStep { .. }, _) => vec![format!("baoctl runbook show {}", engine.plan.name)],
         (Error::OutOfOrder { missing, .. }, _) => resume_with(&format!("--from {missing}")),
-        (Error::Unanswered { .. }, _) if let Some(name) = find_open_pause(engine, error) => {
-            resume_with(&format!("--approve {name}"))
-        }
-        (Error::Conflict { .. }, _) if is_of_program(error) && !engine.ctx.directory.is_dir() => {
-            resume_with("--runbook FILE")
-        }
-        (Error::Action { .. } | Error::EffectMissing { .. } | Error::CannotRollBack { .. }, _)
-            if is_of_program(error) && !state.is_some_and(|it| it.phase() == Phase::RolledBack) =>
-        {
-            vec![
-                resume.clone(),
-                format!("{resume} --skip    # without that program"),
-            ]
+        _ if let Some(all) = list_flags_for_own(engine, error) => {
+            all.iter().map(|it| format!("{resume}{it}")).collect()
         }
         (Error::Unanswered { step, confirmation }, _) => {
-            // While clients are served, a flag must not approve more than this question.
-            let asked = step.clone().filter(|step| {
-                !in_outage
-                    && matches!(confirmation, Confirmation::TypeName(_))
-                    && session.command == RunCommand::Resume
-                    && engine.plan.impact(step) < Some(Impact::Outage)
-            });
+            let asked = step
+                .clone()
+                .filter(|it| is_asked_alone(session, engine, it, confirmation));
             vec![answer_command(&again, asked.or(until), confirmation)]
         }
         (Error::Diverged { .. } | Error::TakenOver { .. }, _) => resume_with("--from-cluster"),
@@ -187,6 +172,33 @@ fn next_commands(
         next.push(status);
     }
     next
+}
+
+/// True if the answer must end with this step: while clients are served, a flag must not approve more.
+fn is_asked_alone(
+    session: &RunSession,
+    engine: &Engine<'_>,
+    step: &str,
+    by: &Confirmation,
+) -> bool {
+    !engine.state().is_in_outage()
+        && matches!(by, Confirmation::TypeName(_))
+        && session.command == RunCommand::Resume
+        && engine.plan.impact(step) < Some(Impact::Outage)
+}
+
+/// Lists the flags of each way past a program or a named pause of the operator, if one has stopped the run.
+fn list_flags_for_own(engine: &Engine<'_>, error: &Error) -> Option<Vec<String>> {
+    if let Some(name) = find_open_pause(engine, error) {
+        return Some(vec![format!(" --approve {name}")]);
+    }
+    let flags: &[&str] = match error {
+        _ if !is_of_program(error) || engine.state().phase() == Phase::RolledBack => return None,
+        Error::Conflict { .. } if engine.ctx.directory.is_dir() => return None,
+        Error::Conflict { .. } => &[" --runbook FILE"],
+        _ => &["", " --skip    # without that program"],
+    };
+    Some(flags.iter().map(|it| (*it).to_owned()).collect())
 }
 
 /// True if a program of the runbook has failed, or is missing.

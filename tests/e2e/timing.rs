@@ -37,7 +37,10 @@ pub fn full_each_command_is_timed() -> Figures {
     time("repair of a lost quorum", &["repair"]);
     await_serving(&release);
     let saved = observe("backup", &["backup", &path("backups"), "--json"]);
-    let file = saved.events.iter().find_map(|it| it["file"].as_str());
+    let file = saved
+        .events
+        .iter()
+        .find_map(|it| it["backup"]["file"].as_str());
 
     lose(&release);
     release.kubectl(&["scale", "statefulset", "openbao", "--replicas=3"]);

@@ -9,7 +9,7 @@ use super::{Engine, Error, Result, Undo};
 use baoctl_checks::context::{self, Context};
 use baoctl_checks::contract::{Evidence, UndoRole};
 use baoctl_core::event::{ApprovedBy, Event, Level, Question};
-use baoctl_core::journal::{Armed, Record};
+use baoctl_core::journal::{ActionState, Armed, Record};
 use baoctl_core::model::{ActionStatus, Impact};
 
 const SKIP: &str = "--skip";
@@ -42,7 +42,7 @@ impl Engine<'_> {
         let state = self.state();
         let has_failed = |it: &&StepAction| {
             let known = state.action(&it.step, it.index);
-            it.is_program() && known.is_some_and(|it| it.is_open())
+            it.is_program() && known.is_some_and(ActionState::is_open)
         };
         let Some(action) = self.plan.list_with_last_hooks().find(has_failed) else {
             self.note(
@@ -52,7 +52,7 @@ impl Engine<'_> {
             return Ok(None);
         };
         let by = describe_approval(ApprovedBy::Flag(SKIP));
-        self.pass(action, format!("was skipped by {by}"), Instant::now())?;
+        self.pass(action, &format!("was skipped by {by}"), Instant::now())?;
         Ok(Some(action))
     }
 
@@ -66,19 +66,17 @@ impl Engine<'_> {
         match error {
             Error::Action { source, .. } if action.inner.is_optional() => self.pass(
                 action,
-                format!("is optional, and has failed: {source}"),
+                &format!("is optional, and has failed: {source}"),
                 started,
             ),
-            Error::EffectMissing { .. } if action.inner.is_optional() => self.pass(
-                action,
-                "is optional, and its check still fails".to_owned(),
-                started,
-            ),
+            Error::EffectMissing { .. } if action.inner.is_optional() => {
+                self.pass(action, "is optional, and its check still fails", started)
+            }
             error => Err(error),
         }
     }
 
-    fn pass(&self, action: &StepAction, why: String, started: Instant) -> Result<StepOutcome> {
+    fn pass(&self, action: &StepAction, why: &str, started: Instant) -> Result<StepOutcome> {
         let why = format!("\"{}\" {why}", action.inner.title(&self.ctx));
         self.note(Level::Warn, why.clone());
         self.finish_action(

@@ -107,7 +107,8 @@ fn check_hook_keys(runbook: &RawRunbook, whole: &Runbook, findings: &mut Finding
         let (at, key) = (key.referenced, &key.value);
         if whole.locate_hook(moment, key).is_some() {
             continue;
-        } else if key == OUTAGE {
+        }
+        if key == OUTAGE {
             findings.error(at, "this runbook has no outage");
             continue;
         }
@@ -134,7 +135,6 @@ fn check_hook_keys(runbook: &RawRunbook, whole: &Runbook, findings: &mut Finding
 fn check_hook(it: &LocatedAction, findings: &mut Findings) -> bool {
     let is_read = it.action.impact() == Impact::Read;
     let why = match (it.moment, it.action) {
-        (None, _) => return true,
         (Some(Moment::Failure), ActionSpec::Command { .. }) if is_read => return true,
         (Some(Moment::Failure), _) => "`on-failure` takes only a `command` with `impact: read`",
         (Some(moment), ActionSpec::Command { check, .. })
@@ -142,7 +142,7 @@ fn check_hook(it: &LocatedAction, findings: &mut Findings) -> bool {
         {
             "a program of the outage may run several times: it needs `impact: read`, or a `check`"
         }
-        (_, ActionSpec::Command { .. } | ActionSpec::Pause { .. }) => return true,
+        (None, _) | (_, ActionSpec::Command { .. } | ActionSpec::Pause { .. }) => return true,
         _ => "`before` and `after` take only `command` and `pause`",
     };
     findings.error(it.at, why);

@@ -177,9 +177,12 @@ mod tests {
         for is_finished in [true, false] {
             let data = create_data();
             let data = data.path();
-            let stop_at_sys: Exchange = |one, other| match one.ends_with("sys") {
-                true => Err(Errno::IO),
-                false => exchange(one, other),
+            let stop_at_sys: Exchange = |one, other| {
+                if one.ends_with("sys") {
+                    Err(Errno::IO)
+                } else {
+                    exchange(one, other)
+                }
             };
             raise_with(data, stop_at_sys).unwrap_err();
             if is_finished {

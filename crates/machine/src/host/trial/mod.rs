@@ -181,7 +181,7 @@ impl ScratchServer for HostPlatform {
             Runner::Unit(_) => unit::remove(&self.trial_name())?,
             Runner::Container(container) => container.remove_twin(&self.trial_name())?,
             Runner::Offline(_) => {
-                files::remove_directory(&process::locate_directory(&self.trial_name()))?
+                files::remove_directory(&process::locate_directory(&self.trial_name()))?;
             }
         }
         files::remove_file(&self.socket_link())?;
