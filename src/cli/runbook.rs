@@ -10,6 +10,7 @@ use super::run::PlainArgs;
 use crate::session::{Exit, OrExit, Result};
 use crate::ui;
 use baoctl_actions::runbook::{self, Extension, Loaded};
+use baoctl_core::model::counted;
 
 /// List, print, validate and run runbooks
 #[derive(Debug, clap::Args)]
@@ -85,7 +86,10 @@ pub(super) fn run(args: Args, wait_for: impl FnOnce(PlainArgs) -> Result<Exit>) 
             }
             let (name, steps) = (&loaded.runbook.name, loaded.runbook.steps.len());
             let file = file.display();
-            ui::print_line(&format!("{file}: `{name}` is valid, {steps} steps"));
+            ui::print_line(&format!(
+                "{file}: `{name}` is valid, {}",
+                counted(steps, "step")
+            ));
         }
         Command::Schema => return print_document(&format!("{:#}\n", runbook::schema())),
     }

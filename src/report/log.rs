@@ -11,7 +11,6 @@ use crate::plan::{CLEANUP_TITLE, LANDING_TITLE};
 use crate::rollback::describe_lost_writes;
 use crate::ui::sink::format_time;
 use crate::ui::{text, theme};
-use baoctl_actions::action::ActionSpec;
 use baoctl_actions::runbook::ManualStep;
 use baoctl_checks::context::{Checks, Fact};
 use baoctl_core::journal::{ActionId, CLEANUP, LAND, Mark, Record, State};
@@ -204,11 +203,9 @@ impl Log {
 
 /// Returns the title that the runbook gives to a command or a pause.
 fn find_title<'a>(run: &RunHistory<'a>, action: &ActionId) -> Option<&'a str> {
-    match run.runbook?.find_action(&action.step, action.index)? {
-        ActionSpec::Command { title, .. } => Some(title),
-        ActionSpec::Pause { question, .. } => Some(question),
-        _ => None,
-    }
+    run.runbook?
+        .find_action(&action.step, action.index)?
+        .own_title()
 }
 
 fn write_steps(out: &mut String, run: &RunHistory<'_>, times: &Times) {

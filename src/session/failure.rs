@@ -194,8 +194,8 @@ fn list_flags_for_own(engine: &Engine<'_>, error: &Error) -> Option<Vec<String>>
     }
     let flags: &[&str] = match error {
         _ if !is_of_program(error) || engine.state().phase() == Phase::RolledBack => return None,
-        Error::Conflict { .. } if engine.ctx.directory.is_dir() => return None,
-        Error::Conflict { .. } => &[" --runbook FILE"],
+        _ if !engine.ctx.directory.is_dir() => &[" --runbook FILE"],
+        Error::Conflict { .. } => return None,
         _ => &["", " --skip    # without that program"],
     };
     Some(flags.iter().map(|it| (*it).to_owned()).collect())

@@ -119,12 +119,14 @@ pub fn load_for_resume(
         recorded.name,
         runbook::diff(&recorded.text, &now.text)
     );
-    for contradiction in contradictions {
+    for contradiction in &contradictions {
         message = format!("{message}\n{contradiction}");
     }
     let resume = target.command("resume");
-    let next = ["resume --accept-changed-runbook"];
+    let accept = contradictions
+        .is_empty()
+        .then_some("resume --accept-changed-runbook");
     Err(target
-        .error(Exit::Preflight, message, &next)
+        .error(Exit::Preflight, message, accept.as_slice())
         .hint(format!("undo the edit, then: {resume}")))
 }

@@ -178,7 +178,7 @@ fn full_unit_that_was_switched_to_raft_without_its_data_gets_it_back() {
     // Only the operator has the key of the new cluster.
     let check = |code, text| crate::backup::baoctl(&host, "check", code, &[text]);
     let roll_back = |code, texts: &[&str]| baoctl(&host, "rollback --lose-writes", code, texts);
-    roll_back(1, &["unseal its members", "operator unseal"]);
+    roll_back(9, &["unseal its members", "operator unseal"]);
     check(5, "a rollback has stopped");
     host.shell(UNSEAL);
     let status = host.shell("baoctl status --unit=openbao 2>&1 || true");
@@ -186,7 +186,7 @@ fn full_unit_that_was_switched_to_raft_without_its_data_gets_it_back() {
     roll_back(0, &[]);
 
     baoctl(&host, "migrate-raft", 0, &["0 missing"]);
-    roll_back(1, &["--keys-file"]);
+    roll_back(9, &["--keys-file"]);
     host.shell("echo \"{\\\"unseal_keys_b64\\\": [\\\"$(head -c32 /dev/urandom | base64)\\\"]}\" >/root/wrong.json");
     let wrong = "baoctl rollback --unit=openbao --keys-file=/root/wrong.json --yes --confirm-outage=openbao";
     assert_ends(
@@ -197,13 +197,13 @@ fn full_unit_that_was_switched_to_raft_without_its_data_gets_it_back() {
     host.shell(UNSEAL);
 
     baoctl(&host, "migrate-raft", 0, &["0 missing"]);
-    roll_back(1, &["--keys-file"]);
+    roll_back(9, &["--keys-file"]);
     host.shell("baoctl rollback --unit=openbao --keys-file=/root/new-keys.json --yes --confirm-outage=openbao");
 
     // The old data needs no key of the other cluster.
     baoctl(&host, "migrate-raft", 0, &["0 missing"]);
-    roll_back(1, &["If they are lost"]);
-    roll_back(1, &["rolled back", "is sealed now"]);
+    roll_back(9, &["If they are lost"]);
+    roll_back(9, &["rolled back", "is sealed now"]);
     check(0, "which is intact");
     baoctl(&host, "migrate-raft", 0, &["0 missing"]);
     assert_serves(&host, "raft");

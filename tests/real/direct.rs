@@ -169,7 +169,7 @@ fn store_that_served_while_the_run_was_dead_is_not_replaced() {
         let before = fs::read(&store).unwrap();
         target
             .run(&crate::target::RESUME)
-            .expect_code(1)
+            .expect_code(9)
             .expect_words(&["clients may have written"]);
         target
             .run(&ROLLBACK)

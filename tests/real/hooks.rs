@@ -106,6 +106,16 @@ fn example_guards_the_migration_and_its_rollback() {
     report.expect_words(&["the owner, through ", "--approve sign-off", "tell the chat"]);
     assert_eq!(own.take_calls().0, "");
 
+    fs::rename(target.path("later"), target.path("away")).unwrap();
+    let moved = expect_failure(&run(&target, &ROLLBACK, &["--lose-writes"]), 5, "changed");
+    assert!(
+        moved["next"][0]
+            .as_str()
+            .unwrap()
+            .ends_with("--runbook FILE"),
+        "{moved}"
+    );
+    fs::rename(target.path("away"), target.path("later")).unwrap();
     own.set_failing("freeze", true);
     let refused = run(&target, &ROLLBACK, &["--lose-writes"]);
     let failed = expect_failure(&refused, 5, "changed");
@@ -196,6 +206,36 @@ fn rehearsal_and_dry_run_only_show_the_programs() {
     whole
         .expect_code(0)
         .expect_words(&["write-store", "./page.sh"]);
+}
+
+#[test]
+fn program_that_is_inserted_during_a_run_does_not_take_the_result_of_another() {
+    let target = TestTarget::with_source(&["--entries", "50"]);
+    let book = target.path("own.yaml");
+    let write = |titles: &[&str]| {
+        let command = |it| {
+            format!(
+                "    - command: {{title: {it}, run: [test, {it}, '!=', fails], impact: read}}\n"
+            )
+        };
+        let hooks: String = titles.iter().map(command).collect();
+        fs::write(
+            &book,
+            format!("version: 1\nname: own\nbefore:\n  run:\n{hooks}"),
+        )
+        .unwrap();
+    };
+    write(&["first", "fails"]);
+    let start = ["--runbook", book.to_str().unwrap(), "--until=backup"];
+    run(&target, &MIGRATE, &start).expect_code(5);
+    let resume = ["resume", "--accept-changed-runbook", "--until=backup"];
+    write(&["new", "first", "fails"]);
+    let refused = target.run(&resume);
+    refused
+        .expect_code(5)
+        .expect_words(&["now \"new\" in place of \"first\"", "next: undo the edit"]);
+    write(&["first", "new"]);
+    target.run(&resume).expect_code(0);
 }
 
 /// The process keeps each line that it shows.

@@ -106,7 +106,7 @@ fn hung_server_leads_to_rollback_after_max_outage() {
     crate::target::signal(target.pid("openbao-0"), SIGSTOP);
     let code = run.end();
     // The call may time out before the limit: then its outcome is unknown.
-    assert!(code == 1 || code == 7, "{code}");
+    assert!(code == 10 || code == 7, "{code}");
     assert_back(&target, &before);
     // Nothing hinders the next run.
     let output = target.run(&with(

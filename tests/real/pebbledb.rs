@@ -264,7 +264,7 @@ fn write_to_a_source_that_others_unsealed_fails_the_run_and_survives_the_rollbac
     wait(target.platform().restart_server(FIRST, &armed())).unwrap();
     target
         .run(&RESUME)
-        .expect_code(1)
+        .expect_code(9)
         .expect_words(&["changed after it was copied"]);
     target.run(&ROLLBACK).expect_code(0);
     assert_eq!(

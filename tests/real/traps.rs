@@ -113,7 +113,7 @@ fn follower_that_took_a_key_written_back_is_replaced() {
         "empty the field",
         "baoctl resume",
     ];
-    target.run(&RESUME).expect_code(1).expect_words(&words);
+    target.run(&RESUME).expect_code(9).expect_words(&words);
     data["unseal-key"] = json!("");
     fs::write(&secret, data.to_string()).unwrap();
     let mut resume = RESUME.to_vec();
@@ -148,7 +148,7 @@ fn init_that_is_missing_in_the_journal_is_a_conflict() {
     cut_journal_before(&target, "init");
     target
         .run(&RESUME)
-        .expect_code(1)
+        .expect_code(9)
         .expect_words(&["openbao-0 is already initialised", "find out whose it is"]);
     let after = wait(target.node("openbao-0").seal_status()).unwrap();
     assert_eq!(before.cluster_id, after.cluster_id);

@@ -130,9 +130,22 @@ impl Engine<'_> {
         }
     }
 
-    /// Runs the programs before the outage of a rollback. A failure refuses it, and changes nothing.
+    /// Runs the programs before the outage of a rollback. A failure or a missing program refuses it.
     pub async fn run_before_rollback(&self, undos: &[Undo<'_>], by: ApprovedBy) -> Result<()> {
-        for hook in self.list_before_rollback(undos) {
+        let hooks = self.list_before_rollback(undos);
+        // While clients are down, a missing program must not keep the source from serving.
+        let may_refuse = !self.answers.skips && !self.state().is_in_outage();
+        for action in undos.iter().map(|it| it.0).chain(hooks) {
+            if may_refuse
+                && action.is_program()
+                && let Ok(Some(why)) = action.inner.lacks(&self.context(action)).await
+            {
+                let (program, how) = (action.inner.title(&self.ctx), format!("cannot run: {why}"));
+                let source = context::Error::Program { program, how };
+                return Err(Error::CannotRollBack { source });
+            }
+        }
+        for hook in hooks {
             let run = async |_: &Context, _: &Armed| match self.run_in_rollback(hook).await {
                 Err(why) if self.may_fail_in_rollback(hook) => {
                     self.note(Level::Warn, format!("{why}. The rollback continues"));

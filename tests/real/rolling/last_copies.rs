@@ -55,7 +55,7 @@ fn older_journal_replaces_no_store_that_has_served() {
     fs::write(target.journal(), older).unwrap();
     kill(&target, FIRST);
     let store = fs::read(data(&target, FIRST).join("vault.db")).unwrap();
-    for (command, code) in [("resume", 1), ("rollback", 5)] {
+    for (command, code) in [("resume", 9), ("rollback", 5)] {
         run(&target, &[command])
             .expect_code(code)
             .expect_words(&["clients may have written", "rollback --keep-writes"]);

@@ -145,7 +145,7 @@ impl Action for Command {
         };
         let title = &self.title;
         Ok(Some(format!(
-            "{problem}, and \"{title}\" needs it: install it, then resume"
+            "{problem}, and \"{title}\" needs it: install it or make it executable, then repeat the command"
         )))
     }
 

@@ -14,6 +14,15 @@ pub struct Pause {
 }
 
 impl super::ActionSpec {
+    /// Returns the title of a command, or the question of a pause.
+    pub fn own_title(&self) -> Option<&str> {
+        match self {
+            Self::Command { title, .. } => Some(title),
+            Self::Pause { question, .. } => Some(question),
+            _ => None,
+        }
+    }
+
     /// Returns the name of a pause that has one.
     pub fn pause_name(&self) -> Option<&str> {
         match self {

@@ -30,7 +30,13 @@ pub(super) fn check_parameters(
             } else {
                 "on the PATH"
             };
-            let message = format!("program `{name}` is not {path}: the run will not start");
+            let effect = if matches!(it.action, ActionSpec::Command { optional: true, .. }) {
+                "continue without it"
+            } else {
+                "not start"
+            };
+            let message =
+                format!("program `{name}` is not {path}, or not executable: the run will {effect}");
             findings.warn(it.at, message);
         }
     }

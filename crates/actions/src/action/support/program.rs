@@ -102,7 +102,7 @@ impl Program<'_> {
             .split_first()
             .ok_or_else(|| failed("names no program".to_owned()))?;
         let program = find_program(&ctx.directory, name)
-            .ok_or_else(|| failed("did not run: it is not on this machine".to_owned()))?;
+            .ok_or_else(|| failed("did not run: it is missing, or not executable".to_owned()))?;
         let path = output_path(ctx);
         let file = create_private_directory(&ctx.file(OUTPUT_DIRECTORY))
             .and_then(|()| open_private(&path))
