@@ -164,6 +164,36 @@ fn failure_in_the_outage_says_whether_clients_are_down() {
 }
 
 #[test]
+fn missing_programs_keep_no_client_waiting() {
+    let (target, own) = source();
+    let flags = ["--runbook", &own.file(), "--voters=1", "--until=switch"];
+    run(&target, &MIGRATE, &flags).expect_code(9);
+    fs::remove_file(target.path("team/page.sh")).unwrap();
+    run(&target, &RESUME, &["--until=unseal"]).expect_code(0);
+    target.assert_data("openbao-0");
+    let refused = run(&target, &RESUME, &["--approve=sign-off"]);
+    expect_failure(&refused, 1, "changed");
+    refused.expect_words(&["page.sh` is not an executable file"]);
+    run(&target, &RESUME, &["--approve=sign-off", "--skip"]).expect_code(0);
+}
+
+#[test]
+fn signal_during_a_hook_stops_a_rollback_before_it_starts() {
+    let (target, own) = source();
+    let flags = ["--runbook", &own.file(), "--voters=1", "--approve=sign-off"];
+    run(&target, &MIGRATE, &flags).expect_code(0);
+    let hang = "#!/bin/sh\ntouch began; sleep 60\n";
+    fs::write(target.path("team/freeze.sh"), hang).unwrap();
+    let rollback = target.start(&[&ROLLBACK[..], &["--lose-writes", "--skip"]].concat());
+    soon("the hook", || target.path("team/began").exists());
+    rollback.signal(2);
+    assert_eq!(rollback.end(), 130);
+    let status = target.run(&["status", "--json"]).events().remove(0);
+    let state = ["finished", "rolling_back", "in_outage"].map(|it| &status["run"][it]);
+    assert_eq!(state, [true, false, false]);
+}
+
+#[test]
 fn same_file_serves_an_upgrade() {
     let target = crate::rolling::cluster("3");
     let own = Cutover::create(&target.path("team"));

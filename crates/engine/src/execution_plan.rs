@@ -117,11 +117,15 @@ impl ExecutionPlan {
         self.steps.iter().flat_map(|step| &step.actions)
     }
 
-    /// Iterates over those, and then over the operator's programs and pauses after the run.
-    pub fn list_with_last_hooks(&self) -> impl Iterator<Item = &StepAction> {
+    /// Iterates over the operator's programs and pauses after the run.
+    pub(super) fn list_last_hooks(&self) -> impl Iterator<Item = &StepAction> {
         let last = self.after_run.iter().map(|it| &it.action);
-        self.actions()
-            .chain(last.filter(|it| it.inner.is_foreign()))
+        last.filter(|it| it.inner.is_foreign())
+    }
+
+    /// Iterates over the actions of all steps, and then over those hooks.
+    pub fn list_with_last_hooks(&self) -> impl Iterator<Item = &StepAction> {
+        self.actions().chain(self.list_last_hooks())
     }
 
     /// Returns the index of a step by any of its names, or an error that names the steps.

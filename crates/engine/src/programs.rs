@@ -133,28 +133,28 @@ impl Engine<'_> {
     /// Runs the programs before the outage of a rollback. A failure or a missing program refuses it.
     pub async fn run_before_rollback(&self, undos: &[Undo<'_>], by: ApprovedBy) -> Result<()> {
         let hooks = self.list_before_rollback(undos);
-        // While clients are down, a missing program must not keep the source from serving.
-        let may_refuse = !self.answers.skips && !self.state().is_in_outage();
-        for action in undos.iter().map(|it| it.0).chain(hooks) {
-            if may_refuse
-                && action.is_program()
-                && let Ok(Some(why)) = action.inner.lacks(&self.context(action)).await
-            {
+        for action in undos
+            .iter()
+            .map(|it| it.0)
+            .chain(hooks)
+            .filter(|it| it.is_program())
+        {
+            if let Some(why) = self.find_lack(action).await? {
                 let (program, how) = (action.inner.title(&self.ctx), format!("cannot run: {why}"));
                 let source = context::Error::Program { program, how };
                 return Err(Error::CannotRollBack { source });
             }
         }
         for hook in hooks {
-            let run = async |_: &Context, _: &Armed| match self.run_in_rollback(hook).await {
-                Err(why) if self.may_fail_in_rollback(hook) => {
-                    self.note(Level::Warn, format!("{why}. The rollback continues"));
-                    Ok(())
+            let run = async |_: &Context, _: &Armed| self.run_in_rollback(hook, 1).await;
+            let ended = self.try_first(&hook.inner.title(&self.ctx), by, run).await;
+            self.stop_if_interrupted()?;
+            match ended {
+                Err(Error::CannotRollBack { source }) if self.may_fail_in_rollback(hook) => {
+                    self.note(Level::Warn, format!("{source}. The rollback continues"));
                 }
-                end => end,
-            };
-            self.try_first(&hook.inner.title(&self.ctx), by, run)
-                .await?;
+                ended => ended?,
+            }
         }
         Ok(())
     }
@@ -177,37 +177,39 @@ impl Engine<'_> {
                 question: hook.inner.title(&self.ctx),
                 approved_by: describe_approval(ApprovedBy::Consent),
             })?;
-            if let Err(why) = self.run_in_rollback(hook).await {
+            if let Err(why) = self.run_in_rollback(hook, 2).await {
                 self.note(Level::Warn, why.to_string());
             }
         }
         Ok(())
     }
 
-    async fn run_in_rollback(&self, hook: &StepAction) -> context::Result<()> {
-        self.run_aside(hook, &[("BAOCTL_ROLLBACK", true.to_string())])
+    async fn run_in_rollback(&self, hook: &StepAction, signals: u32) -> context::Result<()> {
+        self.run_aside(hook, &[("BAOCTL_ROLLBACK", true.to_string())], signals)
             .await
     }
 
     /// Runs the programs of `on-failure`. They need no journal, whose disk may be what has failed.
     pub async fn run_on_failure(&self, variables: &[(&str, String)]) {
         for hook in &self.plan.hooks.on_failure {
-            if let Err(why) = self.run_aside(hook, variables).await {
+            if let Err(why) = self.run_aside(hook, variables, 2).await {
                 self.note(Level::Warn, format!("on-failure: {why}"));
             }
         }
     }
 
+    /// Runs a program outside the steps. This number of signals stops it.
     async fn run_aside(
         &self,
         hook: &StepAction,
         variables: &[(&str, String)],
+        signals: u32,
     ) -> context::Result<()> {
         let (ctx, started) = (self.context(hook), Instant::now());
         self.show_start(hook, hook.inner.title(&ctx));
         let summary = tokio::select! {
             ended = hook.inner.run_aside(&ctx, variables) => ended?,
-            _ = self.interrupt.wait(1) => return Err(context::Error::Program {
+            _ = self.interrupt.wait(signals) => return Err(context::Error::Program {
                 program: hook.inner.title(&ctx),
                 how: "was stopped by a signal".to_owned(),
             }),

@@ -38,6 +38,8 @@ impl Engine<'_> {
         first: &StepAction,
     ) -> Result<()> {
         let used = self.find_used_addresses().await;
+        // The first undo would not start, and the journal would have an outage that never was.
+        self.stop_if_interrupted()?;
         // Such a rollback runs in the process of the run itself.
         if options.overrun.is_none() {
             self.record_resumed(false)?;

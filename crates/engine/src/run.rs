@@ -137,21 +137,29 @@ impl Engine<'_> {
         let state = self.state();
         let range = self.range.find_steps(self.plan, &state)?;
         let steps = &self.plan.steps[range.clone()];
-        let last = self.plan.after_run.iter().map(|it| &it.action);
-        let hooks = last
-            .filter(|it| it.is_program())
+        let hooks = self
+            .plan
+            .list_last_hooks()
             .chain(&self.plan.hooks.on_failure);
         let hooks = hooks.filter(|_| !state.has_ended_before());
-        for action in steps.iter().flat_map(|step| &step.actions).chain(hooks) {
-            if action.is_done(&state) {
-                continue;
-            }
-            let missing = action.inner.lacks(&self.context(action)).await;
-            if let Some(why) = missing.map_err(|source| action.failed(source))? {
+        let actions = steps.iter().flat_map(|step| &step.actions).chain(hooks);
+        for action in actions.filter(|it| !it.is_done(&state)) {
+            if let Some(why) = self.find_lack(action).await? {
                 return Err(action.conflict(why));
             }
         }
         Ok(range)
+    }
+
+    /// Returns the missing requirement of an action for which a command is refused.
+    ///
+    /// A missing program must not keep clients waiting, and `--skip` accepts it. It fails at its turn then.
+    pub(super) async fn find_lack(&self, action: &StepAction) -> Result<Option<String>> {
+        if action.is_program() && (self.answers.skips || self.state().is_in_outage()) {
+            return Ok(None);
+        }
+        let missing = action.inner.lacks(&self.context(action)).await;
+        missing.map_err(|source| action.failed(source))
     }
 
     pub(super) fn journal(&self) -> Option<MutexGuard<'_, Journal>> {
