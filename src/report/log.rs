@@ -79,7 +79,7 @@ impl Log {
                 let title = find_title(run, action).unwrap_or(&action.kind);
                 let how = match status {
                     ActionStatus::Done => format!("done in {}", text::format_seconds(*seconds)),
-                    status => theme::describe_action(*status).to_owned(),
+                    status => theme::describe_action(&action.kind, *status).to_owned(),
                 };
                 let colon = if summary.text.is_empty() { "" } else { ": " };
                 let done = format!(

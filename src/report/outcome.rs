@@ -13,7 +13,7 @@ use crate::ui::sink::format_date_time;
 use crate::ui::{text, theme};
 use baoctl_checks::context::{LaterChanges, SyncedClients, TestedAddresses};
 use baoctl_core::event::{RolledBack, Summary};
-use baoctl_core::journal::Record;
+use baoctl_core::journal::{Record, State};
 use baoctl_core::model::Failure;
 use baoctl_engine::fact;
 
@@ -58,7 +58,7 @@ pub(super) fn write_outcome(out: &mut String, run: &RunHistory<'_>) {
         write_rollback(out, &end, failure);
     } else if is_ended {
         let summary = summarize(run.plan, run.state, run.path, BTreeMap::new());
-        write_summary(out, &summary, &fact(run.state).unwrap_or_default());
+        write_summary(out, &summary, run.state);
         let clients: Option<SyncedClients> = fact(run.state);
         let failures = clients.map_or_else(Vec::new, |it| it.failures);
         write_list(out, "Failures of clients", &failures);
@@ -134,24 +134,27 @@ fn write_changes(out: &mut String, changes: &LaterChanges) {
     write_section(out, heading, &rows);
 }
 
-fn write_summary(out: &mut String, summary: &Summary, changes: &LaterChanges) {
+fn write_summary(out: &mut String, summary: &Summary, state: &State) {
     if was_compared(summary) {
         write_comparison(out, summary);
-        write_changes(out, changes);
+        write_changes(out, &fact::<LaterChanges>(state).unwrap_or_default());
     } else {
         let data = describe_uncompared(summary);
         line(out, &format!("**Done.** The data was {data}."));
     }
-    write_outage(out, summary);
+    write_outage(out, summary, state);
     write_list(out, "Leftovers", &summary.leftovers);
     write_table(out, "\n### Facts", &summary.facts);
 }
 
-fn write_outage(out: &mut String, summary: &Summary) {
+fn write_outage(out: &mut String, summary: &Summary, state: &State) {
     line(out, "\n### Outage\n");
     let Some(total) = summary.outage_seconds else {
+        let mut with_all_stopped = ["recover-quorum", "replace-stores"].into_iter();
         let none = if summary.was_down {
             "The server was down before the run, and serves again."
+        } else if with_all_stopped.any(|kind| state.count_intents(kind) > 0) {
+            "Clients were not served while the members were stopped. That time is not measured."
         } else {
             "None."
         };
@@ -177,8 +180,11 @@ fn write_comparison(out: &mut String, summary: &Summary) {
         "**Done, but the data differs:** see the parity table."
     };
     let compared = match summary.compared.join(", ").as_str() {
-        "" => "none".to_owned(),
-        voters => escape(voters),
+        "" => "baoctl compared the Raft store itself, without a server.".to_owned(),
+        voters => format!(
+            "Voters compared, each by a snapshot of its own store: {}.",
+            escape(voters)
+        ),
     };
     let must_be_zero = |number: u64| match number {
         0 => "0".to_owned(),
@@ -199,7 +205,7 @@ fn write_comparison(out: &mut String, summary: &Summary) {
     let comparison = format!(
         "{verdict} Entries in the source: {entries}.
 
-Voters compared, each by a snapshot of its own store: {compared}.
+{compared}
 
 ### Parity
 

@@ -236,7 +236,7 @@ pub(crate) const RESULT: &str = "result";
 /// Says what holds of the data where the members were not compared.
 pub(crate) fn describe_uncompared(summary: &Summary) -> &'static str {
     if summary.facts.contains_key(EXACT_COPY) {
-        "compared before the start, and not after it"
+        "compared before the server started, not afterwards"
     } else {
         "not compared in this run"
     }
@@ -288,7 +288,12 @@ pub(super) fn format_result(summary: &Summary, theme: Theme) -> Line {
     };
     let entries = format_count(summary.entries);
     let lead = Text::new(role, format!("{mark} ")).and(Role::Strong, "Done: ");
-    let end = Text::from(format!("{entries} entries, ")).and(role, data);
+    // A runbook that moves no data has no entries to count.
+    let end = if summary.entries == 0 && !was_compared(summary) {
+        Text::from("the run is complete")
+    } else {
+        Text::from(format!("{entries} entries, ")).and(role, data)
+    };
     let end = match summary.facts.get(RESULT) {
         Some(result) => Text::new(Role::Strong, result),
         None => end.and(Role::Strong, format!(", {outage}")),
@@ -324,11 +329,12 @@ pub(super) fn list_summary_rows(
     let mut rows = Vec::new();
     if was_compared(summary) {
         rows.push(("entries", format_parity(&summary.parity, theme).into()));
-        let members = match summary.compared.join(", ").as_str() {
-            "" => Text::new(Role::Warn, "none compared"),
-            names => format!("{names}, each compared by its own snapshot").into(),
-        };
-        rows.push(("members", members));
+    }
+    // An offline run compares the store itself, and has no members.
+    if !summary.compared.is_empty() {
+        let names = summary.compared.join(", ");
+        let members = format!("{names}, each compared by its own snapshot");
+        rows.push(("members", members.into()));
     }
     rows.extend(format_outage_parts(&summary.outage_parts));
     if let (Some(estimate), Some(seconds)) = (summary.expected, summary.outage_seconds) {

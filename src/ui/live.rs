@@ -203,13 +203,14 @@ pub(super) fn show_outage(
     line
 }
 
-/// Shows that the run is in no outage, and can be interrupted.
-pub(super) fn show_served(screen: &Screen, theme: Theme) -> LiveLine {
+/// Shows that the run can be interrupted, and that it is in no outage if `is_served`.
+pub(super) fn show_served(screen: &Screen, theme: Theme, is_served: bool) -> LiveLine {
     let line = screen.add_last(ProgressBar::no_length());
     line.bar.set_style(template("{wide_msg}"));
     let mark = theme.symbol("○", "o");
-    let advice = "no outage; the run needs no terminal, Ctrl-C shows choices";
-    let message = theme.paint(Role::Dim, &format!("{mark} {advice}"));
+    let service = if is_served { "no outage; " } else { "" };
+    let advice = "the run needs no terminal, Ctrl-C shows choices";
+    let message = theme.paint(Role::Dim, &format!("{mark} {service}{advice}"));
     line.bar.set_message(message);
     line.bar.tick();
     line

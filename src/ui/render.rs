@@ -36,6 +36,8 @@ pub(super) struct Renderer {
     patience: Duration,
     mode: Option<Mode>,
     estimate: Option<f64>,
+    /// False if clients may be down although the run has announced no outage.
+    reports_outages: bool,
     /// Group of the last check, when nothing was printed since.
     check_group: Option<String>,
     /// The checks that passed since the last other line, counted by group.
@@ -69,6 +71,7 @@ impl Renderer {
             passed: Vec::new(),
             mode: None,
             estimate: None,
+            reports_outages: true,
             check_group: None,
             running: Vec::new(),
             service: None,
@@ -111,6 +114,9 @@ impl Renderer {
 
     fn render_plan(&mut self, plan: &Plan) -> Vec<Line> {
         self.estimate = plan.outage_seconds;
+        // `repair` and `restore --overwrite` examine members that may be down, and stop others.
+        let mut actions = plan.steps.iter().flat_map(|it| &it.actions);
+        self.reports_outages = !actions.any(|it| it.kind == "examine-members");
         match plan.outage_so_far {
             Some(seconds) => self.begin_outage(Duration::from_secs_f64(seconds.max(0.0))),
             None => self.end_outage(),
@@ -482,7 +488,7 @@ impl Renderer {
         self.service = None;
         // Other runs have no clients.
         if self.has_live_lines && self.mode == Some(Mode::Live) {
-            self.service = Some(show_served(screen, self.theme));
+            self.service = Some(show_served(screen, self.theme, self.reports_outages));
         }
     }
 
@@ -515,7 +521,8 @@ fn finished_action(
     let time = (status == ActionStatus::Done).then_some(seconds);
     let done = |seconds| format!("{id} done in {}", text::format_seconds(seconds));
     let topic = time.map_or_else(|| id.to_owned(), done);
-    let mut end = Vec::from_iter(time.is_none().then(|| theme::describe_action(status)));
+    let kind = id.rsplit_once('/').map_or(id, |(_, kind)| kind);
+    let mut end = Vec::from_iter(time.is_none().then(|| theme::describe_action(kind, status)));
     end.extend(Some(summary).filter(|summary| !summary.is_empty()));
     let mut text = Text::new(role, title);
     if !end.is_empty() {

@@ -120,11 +120,13 @@ pub(crate) const fn describe_step(status: StepStatus) -> &'static str {
     }
 }
 
-/// Words for the end of an action.
-pub(crate) const fn describe_action(status: ActionStatus) -> &'static str {
+/// Words for the end of an action of this kind.
+pub(crate) fn describe_action(kind: &str, status: ActionStatus) -> &'static str {
     match status {
         ActionStatus::Done => "done",
         ActionStatus::AlreadyDone => "already done",
+        // The program was skipped, is optional and has failed, or was only shown in a rehearsal.
+        ActionStatus::NotApplicable if kind == "command" => "not completed",
         ActionStatus::NotApplicable => "not needed",
         ActionStatus::WouldRun => "would run",
     }

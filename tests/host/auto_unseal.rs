@@ -138,7 +138,7 @@ fn move_container(files: &Files, stanza: &str, options: &[&str]) {
     };
     without_keys(
         &["migrate-raft", "-v"],
-        &["compared before the start", "left out"],
+        &["compared before the server started", "left out"],
     );
     assert_eq!(files.read(&container), "kept\nraft\n");
     without_keys(&["rollback", "--lose-writes"], &[]);

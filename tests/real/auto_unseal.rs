@@ -255,7 +255,7 @@ fn source_without_a_token_moves_and_says_what_was_left_out() {
         target.run(&ROLLBACK).expect_code(0);
         let output = target.run(&MIGRATE);
         output.expect_code(0).expect_words(&[
-            "compared before the start",
+            "compared before the server started",
             "left out",
             "the list of voters",
         ]);

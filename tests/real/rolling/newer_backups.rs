@@ -65,7 +65,7 @@ fn full_named_backup_is_compared_with_the_store_of_an_earlier_repair_and_with_th
     }
     output
         .expect_code(0)
-        .expect_words(&["the Raft log that was given up"]);
+        .expect_words(&["the replaced Raft log stays in"]);
     assert_eq!(["later", "last"].map(|it| has(&target, it)), [true, false]);
 }
 

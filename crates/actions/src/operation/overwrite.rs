@@ -1,6 +1,6 @@
 //! `baoctl restore --overwrite`: a snapshot replaces the data of a cluster on Raft.
 
-use super::repair::{Repair, list_given_up};
+use super::repair::{FILES_ASIDE, Repair};
 use super::restore::Restore;
 use super::{Command, Operation, Profile, Progress, RunKind, Service};
 use baoctl_checks::context::{CheckGroup, GIVE_UP_DATA, OverwritePlan, SAVE_LAST_WRITES, fact};
@@ -45,7 +45,7 @@ impl Operation for Overwrite {
     }
 
     fn announce_rollback(&self, _: &State, _: bool) -> &'static str {
-        "the members get their data from before the restore again, and stop for that"
+        "the members stop, and start again with their data from before the restore"
     }
 
     fn describe_rollback(&self, _: &State) -> &'static str {
@@ -64,7 +64,7 @@ impl Operation for Overwrite {
             Vec::from_iter(has_other_keys.then(|| rotate.clone())),
             vec![repeat.clone()],
             Restore.list_leftovers(state),
-            list_given_up(state),
+            vec![Remark::from(FILES_ASIDE)],
         ]
         .concat()
     }

@@ -10,6 +10,10 @@ use baoctl_core::model::Remark;
 
 pub(super) const COMMAND: Command = Command::of_request(RunKind::Repair, "repair");
 
+/// The leftover of each run that replaces the stores of members.
+pub(super) const FILES_ASIDE: &str =
+    "Raft files that were moved aside on their volumes, until `baoctl cleanup` removes them";
+
 pub(super) struct Repair;
 
 impl Operation for Repair {
@@ -40,11 +44,11 @@ impl Operation for Repair {
     }
 
     fn announce_rollback(&self, _: &State, _: bool) -> &'static str {
-        "the old stores return only if the repaired cluster has never served, so its writes stay"
+        "the old stores return only if the repaired cluster has never served, so no write is lost"
     }
 
     fn describe_rollback(&self, _: &State) -> &'static str {
-        "the repair has ended, and a cluster that has served keeps its stores; `baoctl check` says who serves"
+        "the repair has ended, and a cluster that has served keeps its stores; `baoctl check` shows which members serve"
     }
 
     fn list_leftovers(&self, state: &State) -> Vec<Remark> {
@@ -81,7 +85,9 @@ impl Operation for Repair {
             }));
         }
         lines.extend(fact::<EndedToken>(state).map(|it| it.0));
-        [lines, list_given_up(state)].concat()
+        lines.extend(list_given_up_files(state));
+        lines.push(FILES_ASIDE.into());
+        lines
     }
 }
 
@@ -91,19 +97,9 @@ pub(super) fn list_given_up_files(state: &State) -> Vec<Remark> {
     let GivenUpFiles(files) = fact(state).unwrap_or_default();
     lines.extend(files.iter().map(|it| match it.rsplit_once('.') {
             Some((_, "snap")) => format!(
-                "the data that was given up in {it}, until you remove it; `baoctl snapshot get` reads it"
+                "the replaced data stays in {it} until you remove that file; `baoctl snapshot get` reads it"
             ),
-            _ => format!("the Raft log that was given up in {it}, until you remove it"),
+            _ => format!("the replaced Raft log stays in {it} until you remove that file"),
         }).map(Remark::from));
-    lines
-}
-
-/// The same, with the Raft files that were moved aside.
-pub(super) fn list_given_up(state: &State) -> Vec<Remark> {
-    let mut lines = list_given_up_files(state);
-    lines.push(
-        "Raft files that were moved aside on their volumes, until `baoctl cleanup` removes them"
-            .into(),
-    );
     lines
 }
