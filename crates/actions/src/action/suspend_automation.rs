@@ -80,7 +80,7 @@ impl Action for SuspendAutomation {
         let resumed = resume(ctx, &armed, |it| !it.reconciles).await?;
         let all = ctx.platform.find_automation().await?;
         let why = if ctx.inputs.request.is_some() {
-            "Git may have the change by now. Once it has the release as it runs, resume it"
+            "Git may have the change by now. Once Git matches the running release, resume it"
         } else {
             "it would switch the release to Raft again. Once its source has file storage, resume it"
         };
@@ -143,7 +143,10 @@ async fn resume(
 
 #[async_trait]
 impl Action for ResumeAutomation {
-    fn title(&self, _: &Context) -> String {
+    fn title(&self, ctx: &Context) -> String {
+        if ctx.is_on_host() {
+            return "start the services that were stopped with the server".to_owned();
+        }
         "resume the Jobs that this run suspended".to_owned()
     }
 
@@ -189,8 +192,12 @@ fn evidence(ctx: &Context, all: &[Automation]) -> Evidence {
     let suspended: Vec<&Automation> = suspended_reconcilers(all).collect();
     if suspended.is_empty() {
         let reminders = Vec::new();
-        return Evidence::new("the Jobs of the release run again")
-            .with(&SuspendedReconcilers { reminders });
+        let resumed = if ctx.is_on_host() {
+            "the services run again"
+        } else {
+            "the Jobs of the release run again"
+        };
+        return Evidence::new(resumed).with(&SuspendedReconcilers { reminders });
     }
     let done = if ctx.origin() == DataOrigin::Cluster {
         "the cluster is changed"

@@ -33,6 +33,15 @@ pub struct SwitchToRaft {
     pub replicas: u32,
 }
 
+/// Names what the switch changes on this platform.
+fn name_switched(ctx: &Context) -> &'static str {
+    if ctx.is_on_host() {
+        "the configuration"
+    } else {
+        "the release"
+    }
+}
+
 /// Returns true if an undo clears the first member as well.
 ///
 /// Otherwise that is the source, and the undo of `replace-source` clears it.
@@ -146,6 +155,9 @@ impl Action for PreviewSwitch {
 #[async_trait]
 impl Action for SwitchToRaft {
     fn title(&self, ctx: &Context) -> String {
+        if ctx.is_on_host() {
+            return "switch the server's configuration to Raft".to_owned();
+        }
         let replicas = self.replicas;
         let version = raft_switch(ctx, replicas).version;
         let version = version.map_or_else(String::new, |it| format!(" of OpenBao {it}"));
@@ -223,7 +235,7 @@ impl Action for SwitchToRaft {
     fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
         let before = ctx.find::<PreviousRelease>();
         let revision = before.map_or_else(String::new, |before| before.revision);
-        let revert = format!("change the release back to revision {revision}");
+        let revert = format!("change {} back to revision {revision}", name_switched(ctx));
         let mut calls = Vec::new();
         if clears_first_member(ctx) {
             calls = describe_clear(ctx);
@@ -261,7 +273,7 @@ impl Action for SwitchToRaft {
         let revision = before.revision;
         Ok(match task {
             Some(task) => Remark::task(task),
-            None => format!("the release is back at revision {revision}").into(),
+            None => format!("{} is back at revision {revision}", name_switched(ctx)).into(),
         })
     }
 }

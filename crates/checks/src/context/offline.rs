@@ -21,6 +21,11 @@ impl Context {
         self.platform.is_offline()
     }
 
+    /// True for the server of one machine, which has a configuration file and no release.
+    pub fn is_on_host(&self) -> bool {
+        self.is_offline() || self.platform.target().platform == "host"
+    }
+
     /// True if the run moves the data without opening it.
     pub fn lacks_keys(&self) -> bool {
         self.find::<OfflineRun>().is_some_and(|it| it.lacks_keys)
