@@ -21,7 +21,7 @@ steps:
       - join-cluster: {}
 
   - id: verify
-    title: Compare every entry with the cluster's
+    title: Compare every entry of this server with the cluster
     rollback: possible until `baoctl cleanup`; the cluster then has one voter less
     actions:
       - compare-members: {}

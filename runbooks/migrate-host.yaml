@@ -18,7 +18,7 @@ steps:
       - back-up: {}
 
   - id: test-keys
-    title: Test the keys or the seal and a written store, and preview the switch
+    title: Test the keys or the seal on a trial Raft store, and preview the switch
     rollback: nothing to undo, only the scratch node was changed
     actions:
       - read-keys: {}
@@ -39,7 +39,7 @@ steps:
       - switch-to-raft: {}
 
   - id: migrate
-    title: Write the data as a Raft store, and give it to the server
+    title: Write the data as the server's new Raft store
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--export`, or on a host `--keep-writes`
     actions:
       - write-store: {}
@@ -58,7 +58,7 @@ steps:
       - compare-entries: {}
 
   - id: finish
-    title: Resume the suspended automation
+    title: Start any service that was stopped with the server
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--export`, or on a host `--keep-writes`
     actions:
       - resume-automation: {}

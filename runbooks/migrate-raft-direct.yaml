@@ -5,7 +5,7 @@
 # internal to OpenBao: the server's own version opens one before the outage.
 version: 1
 name: migrate-raft-direct
-title: File storage to Raft by a written store
+title: File storage to Raft, by writing the Raft store directly
 operation: migrate-raft
 replicas: 3
 steps:
@@ -19,7 +19,7 @@ steps:
       - list-clients: {}
 
   - id: test-keys
-    title: Test the keys or the seal and a written store, and preview the switch
+    title: Test the keys or the seal on a trial Raft store, and preview the switch
     rollback: removes the run's NetworkPolicy, if it added one; the server is unchanged
     actions:
       - read-keys: {}
@@ -46,7 +46,7 @@ steps:
       - switch-to-raft: {replicas: 1}
 
   - id: migrate
-    title: Write the data as a Raft store, start on it and unseal
+    title: Write the data as a Raft store, then start and unseal the first member
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
       - write-store: {}
@@ -83,7 +83,7 @@ steps:
       - sync-clients: {}
 
   - id: finish
-    title: Land the change in Git with --repo, resume the Jobs and test backups
+    title: Resume the Jobs, test backups, and with --repo commit the change to Git
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     manual: [update-git]
     actions:

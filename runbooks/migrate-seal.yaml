@@ -16,14 +16,14 @@ steps:
       - back-up: {}
 
   - id: trial
-    title: Migrate a harmless copy to the new seal
+    title: Test the new seal on a copy of the data
     rollback: removes the scratch node
     actions:
       - try-change: {}
 
   - id: migrate
     title: Restart the followers with the new seal, and let one of them lead and migrate the data
-    rollback: possible until `baoctl cleanup`, without data loss; it migrates back
+    rollback: possible until `baoctl cleanup`, without data loss; the old seal returns
     actions:
       - suspend-automation: {}
       - add-seal: {}
@@ -31,7 +31,7 @@ steps:
 
   - id: restart
     title: Restart every member with the new seal alone, and take the share out of the unseal Secret
-    rollback: possible until `baoctl cleanup`, without data loss; it migrates back
+    rollback: possible until `baoctl cleanup`, without data loss; the old seal returns
     actions:
       - settle-seal: {}
       - roll-members: {to: all}
@@ -39,7 +39,7 @@ steps:
 
   - id: finish
     title: Resume the suspended Jobs, and with --repo commit the change to Git
-    rollback: possible until `baoctl cleanup`, without data loss; it migrates back
+    rollback: possible until `baoctl cleanup`, without data loss; the old seal returns
     actions:
       - resume-automation: {}
       - write-repository: {}

@@ -5,7 +5,7 @@
 # it again. One on Raft is not sealed: all its members stop at `seal-source`, and the newest store is copied.
 version: 1
 name: migrate-vault
-title: A Vault or an OpenBao to an OpenBao release beside it
+title: From Vault or OpenBao to a separate OpenBao release
 operation: migrate-vault
 replicas: 3
 steps:

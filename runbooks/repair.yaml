@@ -23,14 +23,14 @@ steps:
 
   - id: save
     title: Save the data; without a quorum, stop all members first
-    rollback: starts the members again on their own stores
+    rollback: starts the members again on their old Raft stores
     actions:
       - suspend-automation
       - save-stores
 
   - id: recover
     title: Without a quorum, give the first member the most advanced store
-    rollback: starts the members again on their own stores
+    rollback: starts the members again on their old Raft stores
     actions:
       - recover-quorum
 

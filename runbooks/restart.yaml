@@ -16,7 +16,7 @@ steps:
       - back-up: {}
 
   - id: trial
-    title: Open a harmless copy with the configuration that the members will load
+    title: Test the members' next configuration on a copy of the data
     rollback: removes the scratch node
     actions:
       - try-change: {}

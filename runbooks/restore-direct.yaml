@@ -4,7 +4,7 @@
 # `baoctl restore` follows it by default. It needs no temporary cluster, so it also suits servers that unseal themselves.
 version: 1
 name: restore-direct
-title: Raft snapshot to an empty release by a written store
+title: Raft snapshot to an empty release, by writing the Raft store directly
 operation: restore
 replicas: 3
 steps:
@@ -15,7 +15,7 @@ steps:
       - preflight: {}
 
   - id: test-keys
-    title: Test the keys or the seal and a written store, and preview the switch
+    title: Test the keys or the seal on a trial Raft store, and preview the switch
     rollback: removes the run's NetworkPolicy, if it added one; the server is unchanged
     actions:
       - read-keys: {}
@@ -39,7 +39,7 @@ steps:
 
   - id: restore
     title: Write the snapshot as a Raft store, and start the first member on it
-    rollback: possible until that member is unsealed
+    rollback: possible until the first member is unsealed
     actions:
       - write-store: {}
       - replace-source: {}

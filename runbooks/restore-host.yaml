@@ -15,7 +15,7 @@ steps:
       - preflight: {}
 
   - id: test-keys
-    title: Test the keys or the seal and a written store, and preview the switch
+    title: Test the keys or the seal on a trial Raft store, and preview the switch
     rollback: nothing to undo, only the scratch node was changed
     actions:
       - read-keys: {}
@@ -33,7 +33,7 @@ steps:
       - switch-to-raft: {}
 
   - id: restore
-    title: Write the snapshot as a Raft store, start on it and unseal
+    title: Write the snapshot as a Raft store, then start and unseal the server
     rollback: possible until the server is unsealed
     actions:
       - write-store: {}
@@ -51,7 +51,7 @@ steps:
       - compare-entries: {}
 
   - id: finish
-    title: Resume the suspended automation
+    title: Start any service that was stopped with the server
     rollback: impossible, there is no older data to return to
     actions:
       - resume-automation: {}

@@ -9,7 +9,7 @@ operation: restore-overwrite
 replicas: 3
 steps:
   - id: plan
-    title: Test the snapshot and today's data, and list what would go
+    title: Test the snapshot and the current data, and list what would be lost
     rollback: nothing to undo, no store is replaced
     actions:
       - preflight
@@ -17,27 +17,27 @@ steps:
       - plan-overwrite
 
   - id: give-up
-    title: Give up today's data, and keep a snapshot of it
+    title: Agree to replace the current data, and keep a snapshot of that data
     rollback: nothing to undo, no store is replaced
     actions:
       - give-up-data
 
   - id: stop
     title: Stop all members, and add their last writes to that snapshot
-    rollback: starts the members again on their own stores
+    rollback: starts the members again on their old Raft stores
     actions:
       - suspend-automation
       - save-last-writes
 
   - id: restore
     title: Move all Raft files aside, and give the first member the snapshot
-    rollback: starts the members again on their own stores
+    rollback: starts the members again on their old Raft stores
     actions:
       - replace-stores
 
   - id: join
     title: Let the other members join again, and compare every entry
-    rollback: returns today's data until `baoctl cleanup`, and loses what clients wrote since
+    rollback: possible until `baoctl cleanup`; loses what clients wrote after the restore
     actions:
       - rejoin-members
       - compare-entries

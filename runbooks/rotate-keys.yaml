@@ -16,7 +16,7 @@ steps:
       - back-up: {}
 
   - id: trial
-    title: Open a harmless copy with the old keys or the seal
+    title: Test the old keys or the seal on a copy of the data
     rollback: removes the scratch node
     actions:
       - try-change: {}

@@ -10,7 +10,7 @@ replicas: 3
 steps:
   - id: schedule
     title: Write the job and its login, run it once, and with --repo commit it to Git
-    rollback: "`baoctl backup --schedule off` removes it; the snapshots stay"
+    rollback: "`baoctl backup --schedule off` removes the job; the snapshots stay"
     actions:
       - write-schedule
       - try-schedule

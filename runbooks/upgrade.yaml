@@ -16,14 +16,14 @@ steps:
       - back-up: {}
 
   - id: trial
-    title: Let the new version open a harmless copy
+    title: Test the new version on a copy of the data
     rollback: removes the scratch node
     actions:
       - try-change: {}
 
   - id: followers
     title: Give the release the new version, and restart the followers
-    rollback: restarts them on the old version, without data loss
+    rollback: restarts the followers on the old version, without data loss
     actions:
       - suspend-automation: {}
       - set-version: {}

@@ -108,7 +108,9 @@ fn describe_rollback(chain: &Chain, run: &ChainRun, verdict: Option<&RollbackVer
             format!("only with --keep-writes: {why}")
         }
         Some(RollbackObstacle::Final(why)) => format!("no: {why}"),
-        Some(RollbackObstacle::LaterRun(later)) => format!("after that of `{}`", later.name()),
+        Some(RollbackObstacle::LaterRun(later)) => {
+            format!("after the rollback of `{}`", later.name())
+        }
         None if loses_writes && run.name() == "migrate-raft" => {
             format!("{lead}; it loses what clients wrote since, unless --keep-writes applies")
         }

@@ -160,7 +160,7 @@ async fn judge_source(
         ),
         (None, _) => (
             false,
-            "clients are not served: the outage of the run lasts".to_owned(),
+            "clients are not served: the run's outage has not ended".to_owned(),
         ),
     }
 }

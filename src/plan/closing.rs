@@ -135,7 +135,7 @@ fn due_if(
 fn follow_schedule(plan: &ExecutionPlan, is_of_rollback: bool) -> ClosingAction {
     ClosingAction {
         action: SCHEDULE.place(plan, FollowSchedule),
-        condition: Some("a schedule of backups has to be fitted to the servers"),
+        condition: Some("the backup job has to be updated for the changed servers"),
         is_due: Box::new(move |ctx| {
             Box::pin(async move {
                 // The dry run of a rollback cannot tell yet.

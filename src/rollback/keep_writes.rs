@@ -64,7 +64,7 @@ impl Rollback<'_> {
                 .await;
             let by = self.engine.ask_operator(&question, None).await?;
             if serves {
-                let what = "write a copy of today's data beside the old data, and test the keys on a scratch node";
+                let what = "write a copy of the current data beside the old data, and test the keys on a scratch node";
                 let trial = async |ctx: &Context, armed: &_| keep.run_trial(ctx, Some(armed)).await;
                 self.engine.try_first(what, by, trial).await?;
             }

@@ -165,7 +165,7 @@ impl RunSession {
         let names = self.chain.name_reversible(self.run);
         let names = names.filter(|_| own.has_finished())?;
         Some(format!(
-            "this cleanup also ends the rollback of {names}, which needs that of this run first"
+            "this cleanup also ends the rollback of {names}, which needs the rollback of this run first"
         ))
     }
 

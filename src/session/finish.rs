@@ -171,7 +171,9 @@ impl RunSession {
             let step = &trial.step;
             notes.insert(
                 0,
-                format!("step {step} estimates the outage, before you are asked for it{end}"),
+                format!(
+                    "step {step} estimates the outage, before you are asked to confirm it{end}"
+                ),
             );
         }
         let seconds = estimate.map(|estimate| estimate.seconds);

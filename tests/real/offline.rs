@@ -173,7 +173,7 @@ fn data_moves_under_2_7_and_each_repetition_changes_nothing() {
         .expect_words(&["needs the unseal keys"]);
     assert!(volume.read_own() == before);
 
-    let words = ["compared byte for byte; your keys open them"];
+    let words = ["compared byte for byte; your keys open the data"];
     volume
         .migrate_with_keys()
         .expect_code(0)
@@ -321,7 +321,7 @@ fn variable_is_changed_by_hand_and_its_seal_key_stays_off_the_volume() {
     assert!(old.contains(SEAL_KEY));
     volume.inline = Some(old.clone());
     let words = [
-        "the seal opens them",
+        "the seal opens the data",
         "change BAO_LOCAL_CONFIG, which baoctl cannot write",
     ];
     volume.run(&MIGRATE).expect_code(0).expect_words(&words);

@@ -56,7 +56,7 @@ impl Engine<'_> {
             } else {
                 "remove the leftovers of the run: a rollback is impossible after that".to_owned()
             },
-            consequences: vec!["what it removes is deleted for good".to_owned()],
+            consequences: vec!["the cleanup deletes these leftovers permanently".to_owned()],
             confirmation: Confirmation::TypeName(self.confirmation_name.clone()),
         };
         let by = self.ask_operator(&question, Some(CLEANUP)).await?;

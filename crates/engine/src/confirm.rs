@@ -186,7 +186,7 @@ impl Engine<'_> {
             None => return None,
         };
         Some(format!(
-            "it rolls back by itself {when}, unless clients may have written to the new cluster"
+            "baoctl rolls back {when}, unless clients may have written to the new cluster"
         ))
     }
 

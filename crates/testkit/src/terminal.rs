@@ -155,7 +155,7 @@ impl Session {
         for _ in 0..2 {
             at = self.reply(at, "[y/N]", "y");
         }
-        self.expect(at, "your keys open them")
+        self.expect(at, "your keys open the data")
     }
 
     /// Asserts that the lines from the last one with `first` to the next with `last` fit on a screen. Returns them.

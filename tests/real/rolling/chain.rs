@@ -186,7 +186,7 @@ fn old_storage_stays_while_a_later_seal_opens_nothing() {
     assert!(has_old_data(&target));
     assert_eq!(
         history(&target, "rollback")[0],
-        "after that of `migrate-seal`"
+        "after the rollback of `migrate-seal`"
     );
     fs::write(&key, &seal.credential).unwrap();
     run(&target, &cleanup).expect_code(0);

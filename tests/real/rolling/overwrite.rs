@@ -138,7 +138,7 @@ fn full_snapshot_from_before_new_shares_and_a_seal_needs_only_the_keys_of_today(
         )
         .expect_code(0)
         .expect_words(&[
-            "today's data are verified",
+            "the current data are verified",
             "the root token of this run is revoked",
         ]);
         assert!(!has(&target, "later"));
@@ -165,7 +165,7 @@ fn full_snapshot_of_another_cluster_needs_its_id_and_its_keys_and_the_rollback_o
         .expect_words(&["--cluster-id"]);
     restore(&["--keys-file", &theirs, "--cluster-id", &ids[1]])
         .expect_code(0)
-        .expect_words(&["but not today's data"]);
+        .expect_words(&["but not the current data"]);
     assert_eq!(status(&target, "openbao-0").cluster_id.unwrap(), ids[1]);
     run(&target, &["rollback", "--lose-writes"])
         .expect_code(5)

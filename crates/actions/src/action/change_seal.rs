@@ -105,9 +105,7 @@ impl Action for ChangeSeal {
             SealStage::Done => {
                 "keep only the new seal in the release, and give it its probes again"
             }
-            _ => {
-                "give the release the new seal, and take probes and the unseal hook out of the way"
-            }
+            _ => "give the release the new seal, and disable its probes and the unseal hook",
         }
         .to_owned()
     }

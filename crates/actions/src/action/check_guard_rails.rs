@@ -73,7 +73,7 @@ async fn find_answering(ctx: &Context) -> Vec<String> {
 #[async_trait]
 impl Action for CheckGuardRails {
     fn title(&self, _: &Context) -> String {
-        "check what keeps the new cluster available and audited".to_owned()
+        "check the availability and audit settings of the new cluster".to_owned()
     }
 
     async fn describe(&self, _: &Context) -> Result<Vec<String>> {

@@ -161,7 +161,7 @@ async fn observe_offline_store(ctx: &Context) -> Result<Observation> {
     let is_unwatched =
         ctx.state.was_done_earlier("preflight") && ctx.find::<EntryComparison>().is_none();
     if is_unwatched && has_led_on_store(ctx).await? {
-        let why = "left out: the server was unsealed on the store, which was compared before that";
+        let why = "left out: the store was compared before the server was unsealed";
         return Ok(Observation::NotApplicable(why.to_owned()));
     }
     Ok(Observation::of_fact(ctx, evidence))

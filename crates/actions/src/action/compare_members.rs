@@ -16,7 +16,7 @@ impl Action for CompareMembers {
     }
 
     fn title(&self, _: &Context) -> String {
-        "compare every entry with the cluster's".to_owned()
+        "compare every entry of this server with the cluster".to_owned()
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {

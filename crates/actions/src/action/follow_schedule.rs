@@ -105,7 +105,7 @@ fn evidence(followed: &FollowedSchedule) -> Evidence {
 #[async_trait]
 impl Action for FollowSchedule {
     fn title(&self, _: &Context) -> String {
-        "fit the schedule of backups to the servers".to_owned()
+        "update the backup job for the changed servers".to_owned()
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {

@@ -75,7 +75,7 @@ fn describe_recovery(ctx: &Context, found: &Diagnosis, store: &MemberStore) -> V
     lines.extend(newer.map(|it| format!("newer writes are given up: {it}")));
     lines.extend((!damaged.is_empty()).then(|| {
         format!(
-            "{}: the cluster continues without that",
+            "{}: the cluster continues without these entries",
             describe_damage(damaged)
         )
     }));
@@ -108,9 +108,9 @@ fn plan_repair(ctx: &Context) -> Result<Vec<String>> {
     let broken = found.broken.keys();
     lines.extend(broken.map(|it| format!("the Raft files of {it} move aside, and it joins again")));
     let given_up = found.given_up.iter();
-    lines.extend(
-        given_up.map(|it| format!("what only {it} has is given up; a snapshot of it is kept")),
-    );
+    lines.extend(given_up.map(|it| {
+        format!("data that only {it} has leaves the cluster; a snapshot keeps that data")
+    }));
     let leaves = |name| format!("{name} leaves the cluster, and must not start on its old data");
     lines.extend(list_lost_machines(ctx, &found).into_iter().map(leaves));
     if found.has_leader && !lines.is_empty() {
@@ -133,7 +133,7 @@ impl Action for Repair {
         String::from(match self {
             Self::Examine => "start, unseal and examine each member",
             Self::Plan => "decide what to repair",
-            Self::Save => "save the data as it is",
+            Self::Save => "save the current data",
             Self::Recover => "continue from the most advanced store",
             Self::Rejoin => "let members join again, until all vote",
         })

@@ -17,15 +17,15 @@ fn describe_result(ctx: &Context) -> Result<Achievement> {
     let entries = ctx.fact::<SealedCopy>()?.entries;
     let tried = match ctx.auto_seal() {
         _ if ctx.lacks_keys() => "no unseal was tried",
-        Some(_) => "the seal opens them",
-        None => "your keys open them",
+        Some(_) => "the seal opens the data",
+        None => "your keys open the data",
     };
     let copied = format!("{entries} entries are on Raft, compared byte for byte");
     Ok(Achievement(format!("{copied}; {tried}")))
 }
 
 fn describe_handover(result: &Achievement) -> Evidence {
-    Evidence::new("the server finds it at its next start").with(result)
+    Evidence::new("the server uses the store at its next start").with(result)
 }
 
 /// Returns true if the Raft storage has the data before a server starts on it.
@@ -56,7 +56,7 @@ async fn start_and_serve(ctx: &Context, first: &str, armed: &Armed) -> Result<()
 impl Action for ReplaceSource {
     fn title(&self, ctx: &Context) -> String {
         if ctx.is_offline() {
-            return "leave the store to the server".to_owned();
+            return "leave the Raft store ready for the server".to_owned();
         }
         let first = ctx.first().unwrap_or_default();
         format!("restart {first} on Raft storage")

@@ -60,7 +60,7 @@ impl Action for MakeKeys {
     fn describe_consequences(&self, ctx: &Context) -> Vec<String> {
         let keys = describe_keys(ctx);
         let mut lines = vec![format!(
-            "clients are served as before; the old {keys} stop to work once the new ones are verified"
+            "clients are served as before; the old {keys} stop working once the new ones are verified"
         )];
         if ctx.auto_seal().is_none() {
             lines.push("older snapshots still need the old shares".to_owned());

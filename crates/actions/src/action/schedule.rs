@@ -224,8 +224,8 @@ impl Action for ScheduleStage {
 
     fn title(&self, ctx: &Context) -> String {
         String::from(match self {
-            Self::Write if Self::Try.applies(ctx) => "write the job and its login",
-            Self::Write => "remove the job and its login",
+            Self::Write if Self::Try.applies(ctx) => "create the backup job and its login",
+            Self::Write => "remove the backup job and its login",
             Self::Try => "run the job once, and test its snapshot",
             Self::Commit => "commit the schedule to a new branch",
         })

@@ -16,9 +16,9 @@ pub struct TrialStore;
 
 fn evidence(ctx: &Context, timings: &Timings) -> Evidence {
     let summary = if ctx.lacks_keys() {
-        "the server starts on it"
+        "the scratch node starts on the store"
     } else {
-        "the server leads on it, cluster id as on the source"
+        "the scratch node leads on the store, cluster id as on the source"
     };
     Evidence::new(summary).with(timings)
 }

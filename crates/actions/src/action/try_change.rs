@@ -114,7 +114,7 @@ fn describe_expiry(token: &Value) -> Option<String> {
 #[async_trait]
 impl Action for TryChange {
     fn title(&self, _: &Context) -> String {
-        "open a harmless copy on a scratch node".to_owned()
+        "open a copy of the data on a scratch node".to_owned()
     }
 
     async fn describe(&self, _: &Context) -> Result<Vec<String>> {

@@ -264,7 +264,7 @@ impl<'a> Verification<'a> {
 #[async_trait]
 impl Action for VerifyKeys {
     fn title(&self, _: &Context) -> String {
-        "open a snapshot of each member with what you hold now".to_owned()
+        "test your current keys or seal on a snapshot of each member".to_owned()
     }
 
     async fn describe(&self, _: &Context) -> Result<Vec<String>> {

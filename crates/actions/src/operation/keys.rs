@@ -57,7 +57,7 @@ impl Operation for RotateKeys {
                 "hand out the new shares. Keep the old ones: a cluster that is restored from an older snapshot has them as its recovery keys",
             ),
             None => Remark::task(
-                "hand out the new shares. Keep the old ones as long as older snapshots, which only they open",
+                "hand out the new shares. Keep the old shares while you keep older snapshots, which need them",
             ),
         })
     }

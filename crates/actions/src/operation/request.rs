@@ -69,7 +69,7 @@ pub(super) fn suggest_next(state: &State) -> Option<Remark> {
         next.push("`baoctl rotate-keys` replaces the single key by several shares");
     }
     if parse_version(source.downgrade.as_ref().unwrap_or(&source.version)) < vec![2, 7] {
-        next.push("`baoctl upgrade` leads to OpenBao 2.7");
+        next.push("`baoctl upgrade` upgrades the cluster to OpenBao 2.7");
     }
     (!next.is_empty()).then(|| Remark::advice(&next))
 }

@@ -34,11 +34,11 @@ impl Operation for Restart {
     }
 
     fn announce_rollback(&self, _: &State, _: bool) -> &'static str {
-        "no further member restarts, and one that is down or sealed is opened. The configuration stays as it is"
+        "no further member restarts, and one that is down or sealed is started and unsealed. The configuration stays as it is"
     }
 
     fn describe_rollback(&self, _: &State) -> &'static str {
-        "the restart is given up, and the data is unchanged"
+        "the restart is cancelled, and the data is unchanged"
     }
 
     fn list_leftovers(&self, state: &State) -> Vec<Remark> {

@@ -74,7 +74,7 @@ fn ill_typed_runbooks_are_refused_with_their_position() {
         ("name: migrate-raft", "name: [migrate-raft"),
         ("name: migrate-raft\n", "name: migrate-raft\nname: again\n"),
         ("name: migrate-raft", "name: Migrate_Raft"),
-        ("title: Land the change in Git with --repo", "title: ''"),
+        ("title: Resume the Jobs", "title: ''"),
         ("      - resume-automation: {}\n", ""),
         (
             "    actions:\n      - resume-automation: {}\n",
@@ -101,7 +101,7 @@ fn all_type_errors_are_reported_at_once() {
             ("include-raft-tls: true", "include-raft-tsl: true"),
             ("    rollback: ", "    rolback: "),
             (
-                "title: Land the change in Git with --repo",
+                "title: Resume the Jobs",
                 "titel: Resume the suspended Jobs\n    notes: none",
             ),
             ("key: old", "key: oldest"),

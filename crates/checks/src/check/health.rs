@@ -204,7 +204,7 @@ impl HealthCheck<'_> {
             scheduled::check_host_schedule(timer, keys, found).await?;
         } else {
             let hint = self.suggest("backup");
-            found.warn("raft-backup", "local servers have no schedule", hint);
+            found.warn("raft-backup", "local servers have no backup schedule", hint);
         }
         for (member, _) in &serving {
             let volume = ctx.platform.volume(member).await;
@@ -295,7 +295,7 @@ impl HealthCheck<'_> {
                     counted(status.t, "share")
                 ),
                 format!(
-                    "let it unseal itself: `{}`",
+                    "set up auto-unseal: `{}`",
                     (self.command)("migrate-seal --seal FILE")
                 ),
             ),

@@ -273,7 +273,7 @@ impl KeepLastCopies {
 #[async_trait]
 impl Action for KeepLastCopies {
     fn title(&self, _: &Context) -> String {
-        "keep each copy that has writes of its own".to_owned()
+        "keep each copy that has writes which exist nowhere else".to_owned()
     }
 
     async fn describe(&self, _: &Context) -> Result<Vec<String>> {
@@ -285,7 +285,10 @@ impl Action for KeepLastCopies {
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         let is_done = self.has_judged.load(Ordering::Relaxed)
             || list_own_snapshots(ctx).is_empty() && list_moved_files(ctx).await?.0.is_empty();
-        Ok(Observation::done_if(is_done, "no such copy would go"))
+        Ok(Observation::done_if(
+            is_done,
+            "the cleanup removes no such copy",
+        ))
     }
 
     async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {
@@ -296,7 +299,7 @@ impl Action for KeepLastCopies {
         kept.extend(self.keep_stores(ctx, &stays).await?);
         self.has_judged.store(true, Ordering::Relaxed);
         if kept.is_empty() {
-            return Ok(Evidence::new("what stays has all their writes").into());
+            return Ok(Evidence::new("the remaining data has every write of these copies").into());
         }
         name_kept(ctx, &kept);
         let count = counted(kept.len(), "file");

@@ -254,7 +254,7 @@ impl Action for KeepSnapshot {
         let title = if self.is_unwanted {
             "keep no snapshot"
         } else {
-            "keep a snapshot that today's keys open"
+            "keep a snapshot that the current keys open"
         };
         title.to_owned()
     }

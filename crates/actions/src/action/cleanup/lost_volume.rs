@@ -56,7 +56,7 @@ impl Action for RemoveEarlierCopies {
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         let is_done = self.list(ctx).await?.is_empty();
-        Ok(Observation::done_if(is_done, "no such copy may go"))
+        Ok(Observation::done_if(is_done, "no such copy can be removed"))
     }
 
     async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {

@@ -21,8 +21,8 @@ pub struct GiveUpData;
 
 fn evidence(plan: &OverwritePlan) -> Evidence {
     let summary = match &plan.flaw {
-        Some(flaw) => format!("the snapshot is verified, but not today's data: {flaw}"),
-        None => "the snapshot and today's data are verified".to_owned(),
+        Some(flaw) => format!("the snapshot is verified, but not the current data: {flaw}"),
+        None => "the snapshot and the current data are verified".to_owned(),
     };
     Evidence::new(summary).with(plan)
 }
@@ -43,7 +43,7 @@ fn note_changes(ctx: &Context, plan: &OverwritePlan) {
 async fn preview(ctx: &Context) -> Result<()> {
     let serving = list_unsealed_members(ctx).await?.into_iter().next();
     let Some(member) = serving.filter(|_| ctx.auto_seal().is_none()) else {
-        let why = "a dry run starts no server, so it has not opened the snapshot. A run lists what would go before its question";
+        let why = "a dry run starts no server, so it has not opened the snapshot. A real run lists what would be lost before it asks";
         ctx.note(Level::Warn, why);
         return Ok(());
     };
@@ -66,7 +66,7 @@ impl Action for PlanOverwrite {
     }
 
     fn title(&self, _: &Context) -> String {
-        "test the snapshot, and compare it with today's data".to_owned()
+        "test the snapshot, and compare it with the current data".to_owned()
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
@@ -131,7 +131,7 @@ pub(super) fn keep_newest(ctx: &Context, found: &Diagnosis) -> Result<GivenUpFil
 #[async_trait]
 impl Action for GiveUpData {
     fn title(&self, _: &Context) -> String {
-        "keep a snapshot of today's data".to_owned()
+        "keep a snapshot of the current data".to_owned()
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
@@ -152,10 +152,13 @@ impl Action for GiveUpData {
         let more = plan.by_mount.len().saturating_sub(NAMED);
         lines.extend(calls![if more > 0 => "{more} more differ: the step before has listed them"]);
         lines.push(match &plan.flaw {
-            Some(flaw) => format!("today's data is not verified: {flaw}"),
-            None => format!("today's data stays in {}", ctx.name_overwritten().display()),
+            Some(flaw) => format!("the current data is not verified: {flaw}"),
+            None => format!(
+                "the current data is saved in {}",
+                ctx.name_overwritten().display()
+            ),
         });
-        let same = "the shares or recovery keys stay those of today";
+        let same = "the current shares or recovery keys stay valid";
         lines.push(plan.describe_other_keys().unwrap_or(same).to_owned());
         lines.extend(describe_token(ctx));
         lines

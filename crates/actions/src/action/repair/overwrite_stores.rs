@@ -21,7 +21,7 @@ pub struct ReplaceStores;
 #[async_trait]
 impl Action for SaveLastWrites {
     fn title(&self, _: &Context) -> String {
-        "save the data as it is".to_owned()
+        "save the current data".to_owned()
     }
 
     async fn describe(&self, _: &Context) -> Result<Vec<String>> {
