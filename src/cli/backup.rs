@@ -311,7 +311,7 @@ impl BackupSource<'_> {
             files::remove_file(old)?;
             removed.push(old.to_string_lossy());
         }
-        let text = format!("saved {file}, and removed {} older", removed.len());
+        let text = format!("saved {file}; older snapshots removed: {}", removed.len());
         let result = json!({"file": file, "verified": is_verified, "removed": removed});
         Ok(args.finish(&text, result))
     }

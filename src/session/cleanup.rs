@@ -159,7 +159,7 @@ impl RunSession {
             let more = self.chain.list_uncleaned().filter(|it| it.id > own.id);
             let more = more.count();
             return Some(format!(
-                "this is the cleanup of {own}; runs after it: {more}"
+                "this is the cleanup of {own}; later runs to clean up: {more}"
             ));
         }
         let names = self.chain.name_reversible(self.run);

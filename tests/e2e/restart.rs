@@ -66,7 +66,7 @@ pub fn restart_loads_new_values_and_refuses_bad_ones() -> Figures {
     check(
         &release,
         0,
-        &["a restart would load what the members run with"],
+        &["a restart would load the same configuration"],
     );
 
     upgrade(&release, &["--set", "server.extraEnvironmentVars.TZ=UTC"]);

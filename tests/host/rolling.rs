@@ -121,7 +121,7 @@ fn restart_with_a_new_line(host: &Container) {
         host,
         "check",
         0,
-        &["a restart would load what the members run with"],
+        &["a restart would load the same configuration"],
     );
 }
 

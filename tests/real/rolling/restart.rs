@@ -58,7 +58,7 @@ fn check_names_a_setting_that_is_not_loaded_and_fails_if_no_server_starts_on_it(
     let check = |code, words: &[&str]| {
         target.run(&["check"]).expect_code(code).expect_words(words);
     };
-    check(0, &["a restart would load what the members run with"]);
+    check(0, &["a restart would load the same configuration"]);
 
     // The file has what the member has loaded: each start writes it again.
     let file = target.work().join("nodes/openbao-0/config.hcl");

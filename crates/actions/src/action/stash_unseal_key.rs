@@ -14,7 +14,7 @@ pub struct StashUnsealKey;
 /// See [`super::ActionSpec::ReturnUnsealKey`].
 pub struct ReturnUnsealKey;
 
-const STASHED: &str = "the unseal Secret is empty, its copy is complete";
+const STASHED: &str = "the unseal Secret is empty, and its key is stashed";
 const RETURNED: &str = "the unseal Secret has the old key";
 
 #[async_trait]

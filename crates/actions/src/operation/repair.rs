@@ -44,7 +44,7 @@ impl Operation for Repair {
     }
 
     fn announce_rollback(&self, _: &State, _: bool) -> &'static str {
-        "the old stores return only if the repaired cluster has never served, so no write is lost"
+        "the old stores return only if the repaired cluster has never served, so that cluster's writes stay"
     }
 
     fn describe_rollback(&self, _: &State) -> &'static str {

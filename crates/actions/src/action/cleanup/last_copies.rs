@@ -278,7 +278,7 @@ impl Action for KeepLastCopies {
 
     async fn describe(&self, _: &Context) -> Result<Vec<String>> {
         Ok(calls![
-            "read each store and snapshot below first: one with writes that no remaining copy has stays"
+            "first read each store and snapshot below, and keep any with writes that exist nowhere else"
         ])
     }
 

@@ -35,7 +35,7 @@ impl HealthCheck<'_> {
             found.warn(CONFIG, why, &hint);
         }
         if is_known && compared.is_empty() {
-            found.pass(CONFIG, "a restart would load what the members run with");
+            found.pass(CONFIG, "a restart would load the same configuration");
         }
         compared.into_iter().flat_map(|it| it.0).unique().collect()
     }
