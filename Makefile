@@ -262,6 +262,7 @@ generated:
 	cargo build --locked
 	target/debug/baoctl runbook schema > docs/runbook.schema.json
 	target/debug/baoctl man --out docs/man
+	target/debug/baoctl man --markdown docs/reference
 	target/debug/baoctl completions bash > completions/baoctl.bash
 	target/debug/baoctl completions zsh > completions/_baoctl
 	target/debug/baoctl completions fish > completions/baoctl.fish

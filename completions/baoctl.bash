@@ -794,7 +794,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__docs)
-            opts="-h --help overview install quick-start concepts routes troubleshoot flags host-details land whole-way terminal platforms rehearse kubernetes hosts containers auto-unseal vault other-storages gitops other-tools guard rescue damaged-data moved-by-hand when-it-stops roll-back roll-back-by-hand several-runs clean-up consistent-reads health backups monitoring alerts repair recover-a-host scale migrate-seal rotate-keys upgrade restart restore read-a-snapshot reseed runbooks pipelines runbook-format glossary keys checks exit-codes events files limits compatibility guarantees performance traps policy rbac guard-policy"
+            opts="-h --help overview install quick-start concepts routes troubleshoot commands flags host-details land whole-way terminal platforms rehearse kubernetes hosts containers auto-unseal vault other-storages gitops other-tools guard rescue damaged-data moved-by-hand when-it-stops roll-back roll-back-by-hand several-runs clean-up consistent-reads health backups monitoring alerts repair recover-a-host scale migrate-seal rotate-keys upgrade restart restore read-a-snapshot reseed runbooks pipelines runbook-format glossary keys checks exit-codes events files limits compatibility guarantees performance traps policy rbac guard-policy"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1756,13 +1756,17 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__man)
-            opts="-h --out --help"
+            opts="-h --out --markdown --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
                 --out)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --markdown)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -2204,7 +2208,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__rehearse)
-            opts="-q -v -h --entries --large --namespaces --shares --threshold --seal --source --data-dir --from-snapshot --cluster-id --keys-file --keys-command --keys-fd --ask-keys --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --work-dir --bao --run-programs --keep --discard --source-only --from --until --max-outage --no-rollback --approve --approver --json --quiet --verbose --help"
+            opts="-q -v -h --entries --large --namespaces --shares --threshold --seal --source --data-dir --from-snapshot --cluster-id --keys-file --keys-command --keys-fd --ask-keys --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --work-dir --bao --run-programs --keep --discard --stop --source-only --from --until --max-outage --no-rollback --approve --approver --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0

@@ -1023,6 +1023,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l lose-audit -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l run-programs -d 'Run the programs of your runbook, which are otherwise only shown'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keep -d 'Keep the servers running at the end'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l discard -d 'Remove the earlier rehearsal in the directory first, even if it is not finished'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l stop -d 'Only stop the servers of the rehearsal in the directory'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l source-only -d 'Only create the source, for `baoctl migrate-raft --platform local`'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l no-rollback -d 'Without a terminal, stop after a failure in the outage and leave clients waiting, instead of rolling back'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l json -d 'Print one JSON object per line instead of text'
@@ -1188,6 +1189,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_s
 complete -c baoctl -n "__fish_baoctl_using_subcommand runbook; and __fish_seen_subcommand_from help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand docs" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand man" -l out -d 'Write the pages to this directory' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand man" -l markdown -d 'Write the reference of the commands and the exit codes to this directory, as Markdown' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand man" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand completions" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand install" -s h -l help -d 'Print help (see more with \'--help\')'

@@ -45,23 +45,13 @@ Examples:
 
   # Migrate sample data, or a copy of your data, on this machine
   baoctl rehearse
-  baoctl rehearse --data-dir DIR --keys-file KEYS
+  baoctl rehearse --data-dir DIR --keys-file KEYS";
 
-Exit codes:
-  0  done; for `snapshot diff`, no difference
-  1  failed; for `snapshot diff`, different
-  2  the command line or an input file is wrong
-  3  declined, or a question could not be asked
-  4  not authorised
-  5  a check failed and nothing was changed, or the command does not fit the run's state
-  6  another process runs this migration
-  7  the outcome of a call is unknown; `baoctl resume` finds out
-  8  you closed the view of a run, and the run continues
-  9  clients are down: the run failed, or stopped after the step of --until
- 10  the run failed in the outage, and has rolled itself back
-  129, 130, 143  stopped by SIGHUP, SIGINT, SIGTERM; `baoctl resume` continues
-
-Documentation: `baoctl docs` has the manual, and `man baoctl` has the commands";
+fn format_long_help() -> String {
+    let codes = super::reference::format_exit_codes();
+    let docs = "`baoctl docs` has the manual, and `man baoctl` has the commands";
+    format!("{AFTER_HELP}\n\nExit codes:\n{codes}\n\nDocumentation: {docs}")
+}
 
 /// The commands with a check that `--accept` names.
 const ACCEPTING: [&str; 5] = [
@@ -131,7 +121,7 @@ const TASKS: [(&str, &[&str]); 9] = [
 /// Move an OpenBao server from file storage to a Raft cluster, without losing data.
 #[derive(Debug, Parser)]
 #[command(name = "baoctl", version = crate::VERSION, max_term_width = 100)]
-#[command(after_help = BEGIN, after_long_help = AFTER_HELP)]
+#[command(after_help = BEGIN, after_long_help = format_long_help())]
 pub struct Cli {
     #[command(subcommand)]
     command: Command,

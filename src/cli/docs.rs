@@ -29,6 +29,7 @@ const TOPICS: &[Topic] = topics![
     "concepts" "guide/concepts.md",
     "routes" "guide/routes.md",
     "troubleshoot" "guide/troubleshoot.md",
+    "commands" "reference/commands.md",
     "flags" "reference/flags.md",
     "host-details" "reference/hosts.md",
     "land" "reference/land.md",

@@ -7,7 +7,25 @@ use super::target::RELEASE;
 /// The headings whose flags `baoctl docs flags` describes once for all commands.
 const SHARED_HEADINGS: [&str; 3] = ["Target", "Keys", RELEASE];
 
-/// The other flags that most commands have, and those that few runs need.
+/// The other flags of that page.
+const SHARED: [&str; 14] = [
+    "accept",
+    "approve",
+    "approver",
+    "confirm_outage",
+    "dry_run",
+    "from",
+    "json",
+    "max_outage",
+    "no_rollback",
+    "quiet",
+    "runbook",
+    "until",
+    "verbose",
+    "yes",
+];
+
+/// The flags that most commands have, and those that few runs need.
 const RARE: &[&str] = &[
     "accept",
     "accept_single_backup",
@@ -41,6 +59,7 @@ const RARE_IN: [(&str, &[&str]); 7] = [
         "rehearse",
         &[
             "large",
+            "bao",
             "run_programs",
             "namespaces",
             "shares",
@@ -95,13 +114,22 @@ fn format_footer(command: &Command) -> String {
     lines.join("\n")
 }
 
+fn has_shared_heading(flag: &Arg) -> bool {
+    flag.get_help_heading()
+        .is_some_and(|it| SHARED_HEADINGS.contains(&it))
+}
+
+/// True for a flag that `baoctl docs flags` describes.
+pub(super) fn is_shared(flag: &Arg) -> bool {
+    has_shared_heading(flag) || SHARED.contains(&flag.get_id().as_str())
+}
+
 fn shorten_flag(flag: Arg, own_rare: &[&str]) -> Arg {
     let Some(whole) = flag.get_help().map(ToString::to_string) else {
         return flag;
     };
-    let (id, heading) = (flag.get_id().as_str(), flag.get_help_heading());
-    let is_shared = heading.is_some_and(|it| SHARED_HEADINGS.contains(&it));
-    let is_rare = is_shared || RARE.contains(&id) || own_rare.contains(&id);
+    let id = flag.get_id().as_str();
+    let is_rare = has_shared_heading(&flag) || RARE.contains(&id) || own_rare.contains(&id);
     let long = flag
         .get_long_help()
         .cloned()

@@ -7,6 +7,7 @@ use anyhow::Context as _;
 use clap::Command;
 use clap_mangen::Man;
 
+use super::reference::render_pages;
 use crate::session::{Exit, OrExit, Result};
 use crate::ui;
 
@@ -16,6 +17,9 @@ pub struct Args {
     /// Write the pages to this directory
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
+    /// Write the reference of the commands and the exit codes to this directory, as Markdown
+    #[arg(long, value_name = "DIR", conflicts_with = "out", hide = true)]
+    markdown: Option<PathBuf>,
 }
 
 pub(super) fn run(args: &Args, command: Command) -> Result<Exit> {
@@ -23,11 +27,15 @@ pub(super) fn run(args: &Args, command: Command) -> Result<Exit> {
     let command = command.version(env!("CARGO_PKG_VERSION"));
     let mut command = command.disable_help_subcommand(true);
     command.build();
-    let written = match &args.out {
-        Some(directory) => {
+    let written = match (&args.out, &args.markdown) {
+        (_, Some(directory)) => {
+            let mut pages = render_pages(&command).into_iter();
+            pages.try_for_each(|(name, text)| std::fs::write(directory.join(name), text))
+        }
+        (Some(directory), None) => {
             std::fs::create_dir_all(directory).and_then(|()| write_pages(&command, directory))
         }
-        None => render(Man::new(command)).and_then(|page| ui::print_text(&page)),
+        (None, None) => render(Man::new(command)).and_then(|page| ui::print_text(&page)),
     };
     let written = written.context("write the manual");
     written.or_exit(Exit::Failed, &["baoctl man --out DIR"])?;

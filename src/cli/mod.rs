@@ -26,6 +26,7 @@ mod migrate_vault;
 mod offline;
 mod paths;
 mod reads;
+mod reference;
 mod refused;
 mod rehearse;
 mod repair;

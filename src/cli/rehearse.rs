@@ -48,7 +48,8 @@ Examples:
 
   # Start a server on file storage, and practise the commands on it
   baoctl rehearse --source-only
-  baoctl migrate-raft --dry-run")]
+  baoctl migrate-raft --dry-run
+  baoctl rehearse --stop")]
 pub struct Args {
     #[command(flatten)]
     sample: SampleArgs,
@@ -89,6 +90,9 @@ pub struct Args {
     /// Remove the earlier rehearsal in the directory first, even if it is not finished
     #[arg(long)]
     discard: bool,
+    /// Only stop the servers of the rehearsal in the directory. Their files stay
+    #[arg(long, conflicts_with_all = ["sample", "data_dir", "from_snapshot", "keep", "discard", "source_only", "runbook"])]
+    stop: bool,
     /// Only create the source, for `baoctl migrate-raft --platform local`
     #[arg(long)]
     source_only: bool,
@@ -134,6 +138,9 @@ const FITTING_INPUT: &str = "the same command with data and a --keys-file that f
 const MAX_MEMBERS: u16 = 9;
 
 pub(super) async fn run(mut args: Args) -> Result<Exit> {
+    if args.stop {
+        return stop_servers(&args.work_dir).await;
+    }
     args.runbook
         .split_extension(args.snapshot.kind(), PlatformKind::Local)?;
     let named = args.runbook.runbook.as_deref();
@@ -283,6 +290,19 @@ impl Args {
         };
         CommandError::new(Exit::Usage, error).hint(next)
     }
+}
+
+/// Stops the servers of a work directory, unless a process executes a run on them.
+async fn stop_servers(work_dir: &Path) -> Result<Exit> {
+    let next = ["the same command with --work-dir DIR"];
+    let platform = Arc::new(LocalPlatform::open(work_dir).or_exit(Exit::Usage, &next)?);
+    check_unlocked(&OpenTarget::local(platform.clone(), None))?;
+    platform.kill_all().await?;
+    let shown = work_dir.display();
+    crate::ui::print_note(&format!(
+        "no server of {shown} runs now; you can delete that directory"
+    ));
+    Ok(Exit::Done)
 }
 
 /// Removes an earlier rehearsal that finished, or that was killed before its run started.

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 /// The result of a command, or of a part of it.
 pub type Result<T> = std::result::Result<T, CommandError>;
 
-/// Exit code of the process. The README and `baoctl --help` document them for scripts.
+/// Exit code of the process. `cli/reference.rs` describes them for scripts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Exit {
     /// 0: done; for `snapshot diff`, no difference.

@@ -140,6 +140,7 @@ pub const SHARED: &[Case] = cases![
     shapes::full_migrate_raft_with_exec_probe_and_limited_token,
     rules::full_release_moves_under_limits_quotas_a_policy_and_a_login_that_expires,
     rules::full_rolling_update_of_manifests_ends_with_the_switch_and_returns_with_the_rollback,
+    terminal::full_first_migration_of_the_guide_works_as_it_is_printed,
     terminal::full_answers_alone_move_a_release_and_resume_it,
     timing::full_each_command_is_timed,
     trial::full_trial_refuses_members_that_form_no_cluster,

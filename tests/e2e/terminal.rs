@@ -1,8 +1,10 @@
-//! A migration with nothing but `baoctl migrate-raft` and answers.
+//! Migrations at a terminal: by the lines of the guide, and by answers alone.
 
 use std::path::Path;
 
+use baoctl_testkit::guide::list_first_lines;
 use portable_pty::CommandBuilder;
+use serde_json::json;
 
 use crate::cluster::cluster;
 use crate::figures::Figures;
@@ -10,6 +12,7 @@ use crate::operator::program;
 use crate::pty::{CTRL_C, ESCAPE, Session};
 use crate::release::{Kind, PLAIN, Release};
 
+const PAGE: &str = include_str!("../../docs/guide/migrate-on-kubernetes.md");
 const SERVER: &str = "Which server?";
 const RELEASE: &str = "Which release?";
 const KEYS: &str = "Where are the keys?";
@@ -18,6 +21,10 @@ const KEYS: &str = "Where are the keys?";
 pub fn start(release: &Release, kubeconfig: &Path, args: &[&str]) -> Session {
     let mut command = CommandBuilder::new(program());
     command.args(args);
+    spawn(release, kubeconfig, command)
+}
+
+fn spawn(release: &Release, kubeconfig: &Path, mut command: CommandBuilder) -> Session {
     command.env("KUBECONFIG", kubeconfig);
     command.env("XDG_STATE_HOME", release.directory.path().join("state"));
     command.env("BAOCTL_HELM", release.kind.helm());
@@ -48,6 +55,43 @@ fn list_releases(release: &Release) {
     session.expect(at, "namespace kube-system has no release of OpenBao");
     assert_eq!(session.end(), 2);
     assert!(!release.directory.path().join("state").exists());
+}
+
+/// Only the names of the context and the namespace are others than in the guide.
+pub fn full_first_migration_of_the_guide_works_as_it_is_printed() -> Figures {
+    let release = Release::install("guide", PLAIN);
+    let (namespace, own) = (&release.namespace, release.directory.path());
+    let keys =
+        json!({"unseal_keys_b64": [release.read_share().trim()], "root_token": release.token});
+    std::fs::write(own.join("keys.json"), keys.to_string()).unwrap();
+    std::os::unix::fs::symlink(program(), own.join("baoctl")).unwrap();
+    std::os::unix::fs::symlink(release.kind.helm(), own.join("helm")).unwrap();
+    let type_line = |line: &str| {
+        let line = line.replace(" prod ", &format!(" {} ", release.context()));
+        let line = line.replace("-n vault", &format!("-n {namespace}"));
+        let mut command = CommandBuilder::new("sh");
+        command.args(["-c", &format!("PATH=$PWD:$PATH; {line}")]);
+        spawn(&release, &release.kubeconfig(), command)
+    };
+    let end = |mut session: Session| assert_eq!(session.end(), 0, "{}", session.transcript());
+    let [check, prepare, resume, save] = &list_first_lines(PAGE)[..] else {
+        panic!("the guide has other lines");
+    };
+
+    end(type_line(check));
+    let mut prepared = type_line(prepare);
+    let at = prepared.choose(0, "Which route?", "migrate-raft ");
+    prepared.reply(at, "[y/N]", "y");
+    end(prepared);
+    let mut resumed = type_line(resume);
+    let at = resumed.reply(0, "to confirm", namespace);
+    resumed.expect(at, "0 missing, 0 unexplained");
+    end(resumed);
+    end(type_line(save));
+    let values = std::fs::read_to_string(own.join("values.yaml")).unwrap();
+    assert!(values.contains("storage \"raft\""), "{values}");
+    release.verify();
+    Figures::default()
 }
 
 pub fn full_answers_alone_move_a_release_and_resume_it() -> Figures {

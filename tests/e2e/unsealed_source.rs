@@ -30,7 +30,7 @@ impl Release {
     }
 
     /// The run stashes it, so read it first.
-    fn read_share(&self) -> String {
+    pub fn read_share(&self) -> String {
         let template = r#"--template={{index .data "unseal-key" | base64decode}}"#;
         self.kubectl(&["get", "secret/openbao-unseal", template])
     }

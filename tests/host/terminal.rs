@@ -1,12 +1,15 @@
-//! A migration with nothing but `baoctl migrate-raft` and answers.
+//! Migrations at a terminal: by the lines of the guide, and by answers alone.
 
+use baoctl_testkit::guide::list_first_lines;
 use portable_pty::CommandBuilder;
 
 use crate::machine::Container;
 use crate::pty::{CTRL_C, Session};
 use crate::unit::assert_serves;
 
-fn start(host: &Container, command: &str) -> Session {
+const PAGE: &str = include_str!("../../docs/guide/migrate-on-a-host.md");
+
+fn start(host: &Container, line: &str) -> Session {
     let mut podman = CommandBuilder::new("podman");
     podman.args([
         "exec",
@@ -15,14 +18,30 @@ fn start(host: &Container, command: &str) -> Session {
         "--env=TERM=xterm",
         "--env=NO_COLOR=1",
     ]);
-    podman.args(["--workdir=/root", &host.0, "baoctl", command]);
+    podman.args(["--workdir=/root", &host.0, "sh", "-c", line]);
     Session::spawn(podman)
+}
+
+#[test]
+fn first_migration_of_the_guide_works_as_it_is_printed() {
+    let host = Container::host("guide");
+    let [check, migrate] = &list_first_lines(PAGE)[..] else {
+        panic!("the guide has other lines");
+    };
+    let mut checked = start(&host, check);
+    assert_eq!(checked.end(), 0, "{}", checked.transcript());
+    let mut session = start(&host, migrate);
+    let at = session.reply(0, "[y/N]", "y");
+    let at = session.reply(at, "to confirm", "openbao");
+    session.expect(at, "0 missing, 0 unexplained");
+    assert_eq!(session.end(), 0, "{}", session.transcript());
+    assert_serves(&host, "raft");
 }
 
 #[test]
 fn full_answers_alone_move_a_unit_and_resume_it() {
     let host = Container::host("terminal");
-    let mut first = start(&host, "migrate-raft");
+    let mut first = start(&host, "baoctl migrate-raft");
     let at = first.choose(0, "Which server?", "this machine");
     let at = first.choose(at, "Where are the keys?", "in a file");
     let at = first.reply(at, "File with the keys", "keys.json");
@@ -41,7 +60,7 @@ fn full_answers_alone_move_a_unit_and_resume_it() {
     println!("{}", first.transcript());
     assert_serves(&host, "file");
 
-    let mut second = start(&host, "resume");
+    let mut second = start(&host, "baoctl resume");
     let at = second.choose(0, "Which server?", "openbao on this machine");
     let at = second.reply(at, "to confirm", "openbao");
     second.expect(at, "report.md");

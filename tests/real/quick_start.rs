@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use baoctl_machine::local::LocalPlatform;
+use baoctl_platform::prelude::*;
 use baoctl_testkit::guide::list_shell_lines;
 use portable_pty::CommandBuilder;
 
@@ -58,6 +59,8 @@ fn quick_start_works_as_it_is_printed() {
         assert_eq!(session.end(), 0, "{line}\n{}", session.transcript());
         shown.push_str(&session.transcript_at_end());
     }
+    let platform = LocalPlatform::open(&directory.0.path().join("baoctl-local")).unwrap();
+    assert!(wait(platform.instance("openbao-0")).unwrap().is_none());
     for result in RESULTS {
         assert!(PAGE.contains(result), "the page lacks `{result}`");
         assert!(shown.contains(result), "no `{result}` in:\n{shown}");

@@ -75,15 +75,26 @@ fn short_help_of_each_command_fits_on_a_screen() {
 }
 
 #[test]
-fn exit_codes_of_the_help_are_in_the_reference() {
-    let help = baoctl(&["--help"]);
-    let reference = committed("docs/reference/exit-codes.md");
-    for code in ["0", "1", "2", "3", "4", "5", "6", "7"] {
+fn pages_of_the_reference_are_committed() {
+    let directory = tempfile::tempdir().unwrap();
+    baoctl(&["man", "--markdown", directory.path().to_str().unwrap()]);
+    for (name, words) in [
+        ("commands.md", "| `--keep-writes` |"),
+        ("exit-codes.md", "| 10 |"),
+    ] {
+        let page = fs::read_to_string(directory.path().join(name)).unwrap();
+        assert!(page.contains(words), "{page}");
         assert!(
-            help.contains(&format!("\n  {code}  ")),
+            page == committed(&format!("docs/reference/{name}")),
+            "docs/reference/{name} is out of date: `make generated`"
+        );
+    }
+    let help = baoctl(&["--help"]);
+    for code in 0..=10 {
+        assert!(
+            help.contains(&format!("\n{code:>3}  ")),
             "{code} in:\n{help}"
         );
-        assert!(reference.contains(&format!("| {code} |")), "{code}");
     }
 }
 

@@ -58,3 +58,34 @@ fn each_command_in_the_manual_is_one_of_the_parser() {
     }
     assert!(count > 100, "{count}");
 }
+
+#[test]
+fn pages_for_users_name_no_commit_and_no_test() {
+    let index = include_str!("../../docs/SUMMARY.md");
+    let (for_users, _) = index.split_once("# For contributors").unwrap();
+    let is_for_users = |path: &str| {
+        let page = path.strip_prefix("docs/");
+        page.is_none_or(|it| for_users.contains(&format!("({it})")))
+    };
+    let sources = read_pages(&["*.rs"]).into_iter().map(|it| it.1);
+    let sources: String = sources.collect();
+    // A hyphen follows in the id of a cluster or a run.
+    let commit = Regex::new(r"(?:^|[\s`(+])([0-9a-f]{7,40})(?:$|[\s`).,])").unwrap();
+    let is_id = |it: &&str| it.contains(char::is_alphabetic) && it.contains(char::is_numeric);
+    let sentence = Regex::new(r"\b[a-z0-9]+(?:_[a-z0-9]+){3,}\b").unwrap();
+    let find = |text: &str| {
+        let commits = commit.captures_iter(text).map(|it| it.extract::<1>().1[0]);
+        let names = sentence.find_iter(text).map(|it| it.as_str());
+        let tests = names.filter(|it| sources.contains(&format!("fn {it}()")));
+        Vec::from_iter(commits.filter(is_id).chain(tests)).join(" ")
+    };
+    let planted = "Since 565e4f8, see `each_page_is_in_the_index`.";
+    assert_eq!(find(planted), "565e4f8 each_page_is_in_the_index");
+    for (path, text) in read_pages(&["README.md", "docs/*.md"]) {
+        assert!(
+            !is_for_users(&path) || find(&text).is_empty(),
+            "{path}: {}",
+            find(&text)
+        );
+    }
+}

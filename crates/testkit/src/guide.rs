@@ -14,6 +14,11 @@ pub fn list_shell_lines(page: &str) -> Vec<String> {
     lines.map(str::to_owned).collect()
 }
 
+/// Returns the lines of a page's shell blocks before its first section.
+pub fn list_first_lines(page: &str) -> Vec<String> {
+    list_shell_lines(page.split("\n## ").next().unwrap())
+}
+
 /// Returns the blocks of code under a heading of the guide for containers.
 #[track_caller]
 pub fn list_blocks(heading: &str) -> Vec<&'static str> {
