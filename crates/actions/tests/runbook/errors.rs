@@ -55,7 +55,7 @@ fn ill_typed_runbooks_are_refused_with_their_position() {
         ("version: 1", "version: one"),
         ("replicas: 3", "replicas: many"),
         ("replicas: 3\n", ""),
-        ("title: Land", "titel: Land"),
+        ("title: Resume", "titel: Resume"),
         ("- trial-restore: {}", "- trial-restor: {}"),
         ("- trial-restore: {}", "- trial-restor"),
         ("- trial-restore: {}", "- trial-restore: {deep: true}"),
@@ -74,7 +74,10 @@ fn ill_typed_runbooks_are_refused_with_their_position() {
         ("name: migrate-raft", "name: [migrate-raft"),
         ("name: migrate-raft\n", "name: migrate-raft\nname: again\n"),
         ("name: migrate-raft", "name: Migrate_Raft"),
-        ("title: Resume the Jobs", "title: ''"),
+        (
+            "title: Resume the Jobs, test backups, and with --repo commit the change to Git",
+            "title: ''",
+        ),
         ("      - resume-automation: {}\n", ""),
         (
             "    actions:\n      - resume-automation: {}\n",
