@@ -198,10 +198,16 @@ impl Node for HttpNode {
     }
 
     async fn measure_upload(&self, token: &SecretString, bytes: u64) -> Result<Duration> {
-        let padding = "x".repeat(usize::try_from(bytes).unwrap_or_default());
-        let body = json!({ "paths": [CAPABILITIES], "padding": padding });
-        let request = self.put(CAPABILITIES, &body)?.token(token)?;
-        let request = request.within(self.deadlines.idle);
+        // One buffer of its final size: glibc keeps more memory after it has freed a larger one.
+        let start = format!(r#"{{"paths": ["{CAPABILITIES}"], "padding": ""#);
+        let mut body = vec![b'x'; start.len() + usize::try_from(bytes).unwrap_or_default() + 2];
+        let end = body.len() - 2;
+        body[..start.len()].copy_from_slice(start.as_bytes());
+        body[end..].copy_from_slice(br#""}"#);
+        let request = self
+            .request(Method::PUT, CAPABILITIES)
+            .json_text(body.into());
+        let request = request.token(token)?.within(self.deadlines.idle);
         let call = request.call.clone();
         let (response, started) = request.start_within_quota().await?;
         let answer = call.limit(Answer::read(call.clone(), response)).await??;

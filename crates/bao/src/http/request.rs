@@ -62,11 +62,16 @@ impl Request {
     }
 
     /// Sets a JSON body in memory that is wiped after the request.
-    pub fn json(mut self, value: &impl Serialize) -> Result<Self> {
+    pub fn json(self, value: &impl Serialize) -> Result<Self> {
         let body = body::wiped(value).map_err(|error| self.call.malformed(error.to_string()))?;
+        Ok(self.json_text(body))
+    }
+
+    /// Sets a body that is JSON already.
+    pub fn json_text(mut self, body: bytes::Bytes) -> Self {
         let builder = self.builder.header(CONTENT_TYPE, "application/json");
         self.builder = builder.body(body);
-        Ok(self)
+        self
     }
 
     /// Sends the request without a deadline, and does not read the body of the response.

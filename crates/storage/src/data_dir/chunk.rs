@@ -7,7 +7,7 @@ use crate::error::{DataFileProblem, Result, StorageError};
 use crate::key::{MAX_VALUE_BYTES, TEMP_SUFFIX, key_to_path};
 
 /// The size of a full chunk in bytes. It limits the memory for large values.
-const FULL: usize = 1 << 20;
+const FULL: usize = 1 << 19;
 
 /// The files of a full chunk. It limits the memory for small and skipped ones.
 const FULL_FILES: usize = 4096;

@@ -14,7 +14,7 @@ use crate::error::Result;
 use baoctl_core::files::{HashingWriter, PrivateFile, StreamHasher, file_error};
 
 /// Size of the pieces of `state.bin` that the two threads exchange, in bytes.
-const PIECE: usize = 1 << 20;
+const PIECE: usize = 1 << 19;
 const QUEUE: usize = 3;
 
 /// A written snapshot.
