@@ -129,6 +129,9 @@ pub struct TargetArgs {
     /// The run that the command acts on.
     #[arg(skip)]
     pub(super) choice: Choice,
+    /// The unit that a search of this machine has found. A search takes half a second.
+    #[arg(skip)]
+    found_unit: std::sync::OnceLock<String>,
 }
 
 pub(super) const DEFAULT_RELEASE: &str = "openbao";

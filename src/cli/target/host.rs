@@ -25,7 +25,13 @@ impl TargetArgs {
             return HostPlatform::open_offline(&self.config, self.work_dir.as_deref());
         }
         let (unit, container) = (self.unit.as_deref(), self.container.as_deref());
-        HostPlatform::find(unit, container, self.work_dir.as_deref())
+        let found = self.found_unit.get().filter(|_| container.is_none());
+        let unit = unit.or(found.map(String::as_str));
+        let platform = HostPlatform::find(unit, container, self.work_dir.as_deref())?;
+        if let (None, Some(name)) = (unit, platform.unit_name()) {
+            self.found_unit.get_or_init(|| name.to_owned());
+        }
+        Ok(platform)
     }
 
     /// Opens the server that this machine runs as a service.

@@ -72,6 +72,12 @@ impl HostPlatform {
         self.installation.runner.flag()
     }
 
+    /// Returns the name of the server's unit, if it is no container.
+    pub fn unit_name(&self) -> Option<&str> {
+        let runner = &self.installation.runner;
+        matches!(runner, Runner::Unit(_)).then(|| runner.name())
+    }
+
     /// Reads the server's configuration.
     pub(super) fn configuration(&self) -> Result<Configuration> {
         let now = Configuration::read(&self.installation)?;

@@ -81,7 +81,8 @@ impl Unit {
 
     /// Finds all units that run a server, running or not.
     pub fn find_all() -> Result<Vec<Self>> {
-        let mut names = list_units("list-unit-files", &[])?;
+        // Without a pattern, systemd finds the state of each file before it looks at the type.
+        let mut names = list_units("list-unit-files", &["*.service"])?;
         // A template has no properties.
         names.retain(|name| !name.contains("@."));
         let shown = show_units(PROPERTIES, &names)?;
