@@ -50,7 +50,7 @@ steps:
 
   - id: join
     title: Start every member and join it to the leader
-    rollback: impossible, there is no older data to return to
+    rollback: impossible once a member is unsealed, because there is no older data to return to
     actions:
       - switch-to-raft: {}
       - await-storage: {storage: raft}
@@ -58,7 +58,7 @@ steps:
 
   - id: unseal
     title: Unseal every member and wait until all of them vote
-    rollback: impossible, there is no older data to return to
+    rollback: impossible once a member is unsealed, because there is no older data to return to
     actions:
       - unseal: {members: followers, key: old}
       - route-to-all: {}
@@ -66,7 +66,7 @@ steps:
 
   - id: verify
     title: Compare every entry on every voter with the snapshot
-    rollback: impossible, there is no older data to return to
+    rollback: impossible once a member is unsealed, because there is no older data to return to
     manual: [check-clients]
     actions:
       - await-voters: {}
@@ -74,7 +74,7 @@ steps:
 
   - id: finish
     title: Resume the suspended Jobs
-    rollback: impossible, there is no older data to return to
+    rollback: impossible once a member is unsealed, because there is no older data to return to
     manual: [update-git]
     actions:
       - resume-automation: {}

@@ -45,13 +45,13 @@ steps:
 
   - id: verify
     title: Compare every entry with the snapshot
-    rollback: impossible, there is no older data to return to
+    rollback: impossible once a member is unsealed, because there is no older data to return to
     actions:
       - await-voters: {}
       - compare-entries: {}
 
   - id: finish
     title: Start any service that was stopped with the server
-    rollback: impossible, there is no older data to return to
+    rollback: impossible once a member is unsealed, because there is no older data to return to
     actions:
       - resume-automation: {}

@@ -67,7 +67,7 @@ steps:
 
   - id: verify
     title: Compare every entry on every voter with the snapshot
-    rollback: impossible, there is no older data to return to
+    rollback: impossible once a member is unsealed, because there is no older data to return to
     manual: [check-clients]
     actions:
       - await-voters: {}
@@ -75,7 +75,7 @@ steps:
 
   - id: finish
     title: Resume the suspended Jobs
-    rollback: impossible, there is no older data to return to
+    rollback: impossible once a member is unsealed, because there is no older data to return to
     manual: [update-git]
     actions:
       - resume-automation: {}

@@ -109,9 +109,13 @@ fn next_commands(
             [keep_writes(), lose_writes(), vec![command("report")]].concat()
         }
         (Error::ExportFailed { .. }, _) | (_, Remedy::LeaveCluster) => lose_writes(),
-        (_, remedy @ (Remedy::RepairWith(_) | Remedy::RepairPlainly | Remedy::Restore)) => {
-            cure_commands(session, state, &remedy)
-        }
+        (
+            _,
+            remedy @ (Remedy::RepairWith(_)
+            | Remedy::RepairPlainly
+            | Remedy::Restore
+            | Remedy::NewerSnapshot(_)),
+        ) => cure_commands(session, state, &remedy),
         (_, Remedy::RollBackRun(run)) => {
             let words = continue_command(&format!("rollback {run}"), &inputs);
             vec![session.target.flags.command(&words)]
@@ -341,6 +345,14 @@ fn cure_commands(session: &RunSession, state: Option<&State>, remedy: &Remedy) -
             let flag = "--from-backup FILE    # your newest snapshot".to_owned();
             let repair = cure_commands(session, state, &Remedy::RepairWith(vec![flag]));
             return [repair, vec!["baoctl docs restore".to_owned()]].concat();
+        }
+        Remedy::NewerSnapshot(path) => {
+            if let Some(snapshot) = &mut inputs.snapshot {
+                snapshot.path.clone_from(path);
+            }
+            let newer = format!("{}{dry_run}", start_command(&session.runbook, &inputs));
+            let older = cure_commands(session, state, &Remedy::lose_writes());
+            return [vec![target.command(&newer)], older].concat();
         }
         Remedy::RepairPlainly => return first(RunKind::Repair),
         Remedy::Repair => {

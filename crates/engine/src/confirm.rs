@@ -7,7 +7,7 @@ use super::max_outage::{check_estimate, estimate_next_outage, estimate_time_to_s
 use super::run::Engine;
 use super::{Error, Result, fact};
 use baoctl_checks::context::RunInputs;
-use baoctl_checks::context::{CTRL_C, Checks, Context, Fact, Source};
+use baoctl_checks::context::{CTRL_C, Checks, Context, DataOrigin, Fact, Source};
 use baoctl_checks::contract::Property;
 use baoctl_core::event::{Answer, ApprovedBy, Confirmation, Question};
 use baoctl_core::journal::{self, Record, State};
@@ -158,6 +158,9 @@ impl Engine<'_> {
                 ),
                 _ => "the server is down already: clients are not served yet".to_owned(),
             },
+            _ if self.ctx.origin() == DataOrigin::Snapshot && !state.may_have_client_writes() => {
+                "the members are empty, and serve no clients yet".to_owned()
+            }
             Impact::Read | Impact::Change => "clients are served as before".to_owned(),
             _ if !needs_consent => "this program may interrupt clients".to_owned(),
             _ => match estimate_next_outage(self.plan, state) {

@@ -128,6 +128,39 @@ fn script_that_passes_its_arguments_on_gets_its_file_edited_if_that_gives_the_ru
 }
 
 #[test]
+fn script_that_a_hook_writes_from_its_own_text_is_no_hazard() {
+    let retries = "until bao status; do bao operator unseal $KEY; sleep 2; done";
+    for (write, is_hazard) in [
+        (
+            format!("cat > /tmp/unseal.sh <<'END'\n{retries}\nEND"),
+            false,
+        ),
+        (
+            format!("cat <<END >\"/tmp/unseal.sh\"\n{retries}\nEND"),
+            false,
+        ),
+        (
+            format!("tee /tmp/unseal.sh >/dev/null <<END\n{retries}\nEND"),
+            false,
+        ),
+        (format!("cat > /tmp/other.sh <<END\n{retries}\nEND"), true),
+        ("base64 -d /hook/text > /tmp/unseal.sh".to_owned(), true),
+    ] {
+        let hook = format!("{write}\nsetsid sh /tmp/unseal.sh >/dev/null 2>&1 &\n");
+        let values = format!("server:\n  postStart: {}\n", json!(["sh", "-c", hook]));
+        let hazards = prepare_beside(&values, "openbao", CHART_CONFIG)
+            .unwrap()
+            .hazards;
+        let is_named = hazards.iter().any(|it| it.contains("unseal.sh, which"));
+        assert_eq!(
+            (is_named, hazards.len()),
+            (is_hazard, usize::from(is_hazard)),
+            "{hook}: {hazards:?}"
+        );
+    }
+}
+
+#[test]
 fn default_configuration_keeps_the_data_directory_of_the_newer_chart() {
     let config = CHART_CONFIG.replace("/data", "/data/pebbledb");
     let change = prepare_beside("ui: {}\n", "openbao", &config).unwrap();

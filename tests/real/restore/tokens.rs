@@ -38,6 +38,8 @@ fn shares_alone_restore_a_snapshot_and_give_a_token_in_a_private_file() {
         target.keys_file(""),
     );
     lose_data(&target);
+    let secret = target.work().join("secrets/unseal.json");
+    fs::write(secret, r#"{"unseal-key": ""}"#).unwrap();
     let start = |out: &str| restore(&target, &file, &["--keys-file", &keys, "--token-out", out]);
     let out = target.path("token").display().to_string();
     for wrong in [&keys, "-", &format!("{out}/below")] {
@@ -46,7 +48,8 @@ fn shares_alone_restore_a_snapshot_and_give_a_token_in_a_private_file() {
     let output = start(&out);
     output
         .expect_code(0)
-        .expect_words(&["0 missing, 0 unexplained", "to do: revoke the root token"]);
+        .expect_words(&["0 missing, 0 unexplained", "to do: revoke the root token"])
+        .expect_words(&["to do: write the snapshot's shares into the unseal Secret"]);
     let token = fs::read_to_string(&out).unwrap();
     assert_eq!(
         fs::metadata(&out).unwrap().permissions().mode() & 0o777,

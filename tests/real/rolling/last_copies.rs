@@ -232,7 +232,12 @@ fn full_store_that_a_repair_has_saved_outlasts_a_cleanup_and_an_older_backup() {
     refusal
         .expect_code(5)
         .expect_words(&["member-2.snap has writes that the snapshot lacks"]);
-    type_printed(&target, &refusal, "next:").expect_code(0);
+    let first = refusal.err.lines().find(|it| it.contains("next:")).unwrap();
+    assert!(
+        first.contains("member-2.snap") && !first.contains("--lose-writes"),
+        "{first}"
+    );
+    type_printed(&target, &refusal, "# gives up the newer writes").expect_code(0);
     run(&target, &CLEANUP).expect_code(0);
     assert!(!has(&target, "later"));
     assert!(has_secret(&list_given_up(&target)[0], "last", &keys));

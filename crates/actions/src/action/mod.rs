@@ -53,7 +53,7 @@ mod schedule;
 mod seal_source;
 mod set_version;
 mod spec;
-mod stash_unseal_key;
+pub(crate) mod stash_unseal_key;
 mod stop_other_cluster;
 mod stop_source;
 mod store_keys;

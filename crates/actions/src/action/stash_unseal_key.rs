@@ -14,6 +14,8 @@ pub struct StashUnsealKey;
 /// See [`super::ActionSpec::ReturnUnsealKey`].
 pub struct ReturnUnsealKey;
 
+/// The result of the action if the release has an unseal Secret without a key.
+pub(crate) const EMPTY_SECRET: &str = "the unseal Secret has no key";
 const STASHED: &str = "the unseal Secret is empty, and its key is stashed";
 const RETURNED: &str = "the unseal Secret has the old key";
 
@@ -53,8 +55,7 @@ impl Action for StashUnsealKey {
             (Some(_), _) => return Ok(Observation::Pending),
             // As a change of the seal leaves it. The operator has given the keys.
             (None, None) if ctx.state.count_intents("stash-unseal-key") == 0 => {
-                let why = "the unseal Secret has no key";
-                return Ok(Observation::NotApplicable(why.to_owned()));
+                return Ok(Observation::NotApplicable(EMPTY_SECRET.to_owned()));
             }
             (None, None) => "the unseal Secret is empty, and there is no stashed copy",
         };

@@ -1,6 +1,7 @@
 //! `baoctl restore`: empty members get the data of a snapshot. There is no old data to return to.
 
 use super::{Command, OldData, Operation, Profile, Progress, RunKind, Service};
+use crate::action::stash_unseal_key::EMPTY_SECRET;
 use baoctl_checks::context::{CheckGroup, CheckedContents, DataOrigin, EndedToken, fact};
 use baoctl_core::journal::{Phase, State};
 use baoctl_core::model::Remark;
@@ -63,6 +64,13 @@ impl Operation for Restore {
             .list_tasks();
         tasks.extend(super::repair::list_given_up_files(state));
         tasks.extend(fact::<EndedToken>(state).map(|it| it.0));
+        let mut stashes = state.results_of("stash-unseal-key");
+        if stashes.any(|it| it.summary.text == EMPTY_SECRET) {
+            tasks.push(Remark::task(
+                "write the snapshot's shares into the unseal Secret, which is empty: its hook cannot unseal a member \
+                 that restarts",
+            ));
+        }
         tasks
     }
 

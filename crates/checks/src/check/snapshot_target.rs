@@ -56,16 +56,14 @@ pub(super) async fn check_newer_copies(
         );
         return Ok(());
     }
-    let cure = match newest {
-        NewerCopy::File(path) => format!(
-            "use that file: `baoctl restore {}`",
-            quote(&path.to_string_lossy())
+    let (cure, remedy) = match newest {
+        NewerCopy::File(path) => ("restore that file", Remedy::NewerSnapshot(path.clone())),
+        NewerCopy::Store(..) => (
+            "copy its vault.db to this machine, and restore that",
+            Remedy::lose_writes(),
         ),
-        NewerCopy::Store(..) => "copy its vault.db to this machine, and restore that".to_owned(),
     };
-    findings.remedy = Some(Remedy::RepairWith(vec![
-        "--lose-writes    # gives up the newer writes".to_owned(),
-    ]));
+    findings.remedy = Some(remedy);
     findings.fail(
         id,
         why,

@@ -319,7 +319,7 @@ impl Diagnosis {
             store.name(),
             store.describe_age()
         );
-        let lose = "--lose-writes    # gives up the newer writes".to_owned();
+        let lose = baoctl_core::model::LOSE_WRITES.to_owned();
         Err(offer(from.into_iter().chain([lose]), why))
     }
 

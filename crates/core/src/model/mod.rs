@@ -17,7 +17,7 @@ pub use counted::counted;
 pub use invocation::{CALLER, Invocation, KeysUse, Reach, RemoteCaller, Syntax, UNTIL_ACTION};
 pub use meter::{Meter, SharedMeter, SilentMeter, Unit, name_wait, show_waits, tell_of_long_wait};
 pub use remark::{Remark, RemarkKind};
-pub use remedy::Remedy;
+pub use remedy::{LOSE_WRITES, Remedy};
 pub use run::{
     ActionStatus, CheckStatus, Failure, FailureOutcome, Finding, Impact, Mode, ParityCounts,
     RESOLVE_HAZARD, StepStatus,

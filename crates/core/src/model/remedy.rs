@@ -1,5 +1,8 @@
 //! What the operator can do about a failure.
 
+/// The flag that gives up newer writes, as a next command shows it.
+pub const LOSE_WRITES: &str = "--lose-writes    # gives up the newer writes";
+
 /// The cure of a failure. Hint, next commands, exit code and automatic rollback follow from it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Remedy {
@@ -43,6 +46,8 @@ pub enum Remedy {
     RepairPlainly,
     /// Only a snapshot has the data.
     Restore,
+    /// This snapshot is newer than the one that the operator has named.
+    NewerSnapshot(std::path::PathBuf),
     /// `baoctl migrate-raft` comes first.
     Migrate,
     /// `baoctl rotate-keys` comes first.
@@ -52,6 +57,11 @@ pub enum Remedy {
 }
 
 impl Remedy {
+    /// The same command, which gives up the writes that its data lacks.
+    pub fn lose_writes() -> Self {
+        Self::RepairWith(vec![LOSE_WRITES.to_owned()])
+    }
+
     /// Ends the reason of a failure with the remedy's hint, if it has a general one.
     pub fn add_hint(&self, why: String) -> String {
         let hint = match self {

@@ -8,6 +8,7 @@ use crate::find::document::Edit;
 use crate::find::location::Location;
 use crate::find::tool::is_included;
 use crate::find::values::Values;
+use crate::text::shell::find_match;
 use crate::text::value::texts_of;
 use crate::text::yaml::{Change, Node};
 use crate::{Part, Result};
@@ -84,9 +85,16 @@ pub fn retry_unseal(found: &Values<'_>) -> Result<Part> {
     Ok(part.with_notes(unclear.into_iter().map(note).collect()))
 }
 
-/// Returns the names of the files that a hook runs.
+/// Returns the names of the files that a hook runs, without those whose text is in the hook.
 fn scripts_of(location: &Location<'_>) -> BTreeSet<String> {
-    let words = texts_of(&location.content["server"]["postStart"]);
+    let hook = || texts_of(&location.content["server"]["postStart"]);
+    let heredocs = hook().flat_map(str::lines).filter(|it| it.contains("<<"));
+    let written = heredocs.filter_map(|it| find_match(r"(?:>|\btee\s)\s*[^\s<>&]*/[^\s<>]+", it));
+    &list_file_names(hook()) - &list_file_names(written)
+}
+
+/// Returns the last segment of each path in some commands.
+fn list_file_names<'a>(words: impl Iterator<Item = &'a str>) -> BTreeSet<String> {
     let is_end = |it: char| it.is_whitespace() || "\"';&|()".contains(it);
     let words = words.flat_map(|it| it.split(is_end));
     let words = words.filter(|it| !it.contains("://"));

@@ -116,9 +116,9 @@ pub(crate) fn describe_merge(
     change: &Change,
     branch: &Branch,
 ) -> String {
-    let verdict = change.add_verdict(result, "; merge it and pull");
+    let verdict = change.add_verdict(result, "; merge it and pull, before you run `land`");
     let (root, branch) = (quote(&root.to_string_lossy()), quote(&branch.name));
-    format!("{verdict}, before you run `land`. Read it with `git -C {root} show {branch}`")
+    format!("{verdict}. Read it with `git -C {root} show {branch}`")
 }
 
 /// Names the command that resumes Flux or Argo CD, at the end of a sentence.
