@@ -250,7 +250,7 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<Remark> {
     let has_no_jobs = fact::<BackupJobs>(state).is_none();
     if has_moved && has_no_jobs && ["kubernetes", "host"].contains(&platform) {
         let offer =
-            Remark::task("if no job saves snapshots yet, set one up: `baoctl backup --schedule`");
+            Remark::task("unless a job saves snapshots, set one up: `baoctl backup --schedule`");
         leftovers.push(offer);
     }
     leftovers.extend(problems.map(|(client, problem)| {
