@@ -89,7 +89,7 @@ steps:
       - sync-clients: {}
 
   - id: finish
-    title: Resume the Jobs, test backups, and with --repo commit the change to Git
+    title: Land the change in Git with --repo, resume the Jobs and test backups
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     manual: [update-git]
     actions:

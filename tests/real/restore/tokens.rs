@@ -38,8 +38,11 @@ fn shares_alone_restore_a_snapshot_and_give_a_token_in_a_private_file() {
         target.keys_file(""),
     );
     lose_data(&target);
-    let secret = target.work().join("secrets/unseal.json");
-    fs::write(secret, r#"{"unseal-key": ""}"#).unwrap();
+    // A new release has an empty Secret, and no copy of an earlier run.
+    let secrets = target.work().join("secrets");
+    fs::remove_dir_all(&secrets).unwrap();
+    fs::create_dir(&secrets).unwrap();
+    fs::write(secrets.join("openbao-unseal.json"), r#"{"unseal-key": ""}"#).unwrap();
     let start = |out: &str| restore(&target, &file, &["--keys-file", &keys, "--token-out", out]);
     let out = target.path("token").display().to_string();
     for wrong in [&keys, "-", &format!("{out}/below")] {

@@ -55,7 +55,7 @@ fn ill_typed_runbooks_are_refused_with_their_position() {
         ("version: 1", "version: one"),
         ("replicas: 3", "replicas: many"),
         ("replicas: 3\n", ""),
-        ("title: Resume", "titel: Resume"),
+        ("title: Land", "titel: Land"),
         ("- trial-restore: {}", "- trial-restor: {}"),
         ("- trial-restore: {}", "- trial-restor"),
         ("- trial-restore: {}", "- trial-restore: {deep: true}"),
@@ -75,7 +75,7 @@ fn ill_typed_runbooks_are_refused_with_their_position() {
         ("name: migrate-raft\n", "name: migrate-raft\nname: again\n"),
         ("name: migrate-raft", "name: Migrate_Raft"),
         (
-            "title: Resume the Jobs, test backups, and with --repo commit the change to Git",
+            "title: Land the change in Git with --repo, resume the Jobs and test backups",
             "title: ''",
         ),
         ("      - resume-automation: {}\n", ""),
@@ -104,7 +104,7 @@ fn all_type_errors_are_reported_at_once() {
             ("include-raft-tls: true", "include-raft-tsl: true"),
             ("    rollback: ", "    rolback: "),
             (
-                "title: Resume the Jobs",
+                "title: Land the change in Git with --repo",
                 "titel: Resume the suspended Jobs\n    notes: none",
             ),
             ("key: old", "key: oldest"),
