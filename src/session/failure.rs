@@ -109,13 +109,7 @@ fn next_commands(
             [keep_writes(), lose_writes(), vec![command("report")]].concat()
         }
         (Error::ExportFailed { .. }, _) | (_, Remedy::LeaveCluster) => lose_writes(),
-        (
-            _,
-            remedy @ (Remedy::RepairWith(_)
-            | Remedy::RepairPlainly
-            | Remedy::Restore
-            | Remedy::NewerSnapshot(_)),
-        ) => cure_commands(session, state, &remedy),
+        (_, remedy) if remedy.has_own_commands() => cure_commands(session, state, &remedy),
         (_, Remedy::RollBackRun(run)) => {
             let words = continue_command(&format!("rollback {run}"), &inputs);
             vec![session.target.flags.command(&words)]

@@ -83,6 +83,14 @@ impl Remedy {
         matches!(self, Self::RollBack | Self::ByHandOrRollBack)
     }
 
+    /// True if it says which command to type next, whatever the state of the run.
+    pub const fn has_own_commands(&self) -> bool {
+        matches!(
+            self,
+            Self::RepairWith(_) | Self::RepairPlainly | Self::Restore | Self::NewerSnapshot(_)
+        )
+    }
+
     /// True if the same keys would fail again.
     pub const fn needs_other_keys(&self) -> bool {
         matches!(self, Self::OtherKeys | Self::OtherShares | Self::OtherToken)
