@@ -97,7 +97,8 @@ fn next_commands(
             let asked = step
                 .clone()
                 .filter(|it| is_asked_alone(session, engine, it, confirmation));
-            vec![answer_command(&again, asked.or(until), confirmation)]
+            let until = asked.or(until);
+            vec![answer_command(session, &again, until, confirmation)]
         }
         (Error::Diverged { .. } | Error::TakenOver { .. }, _) => resume_with("--from-cluster"),
         (Error::EstimateTooLong { .. }, _) => {
@@ -301,7 +302,12 @@ fn restart_commands(
 }
 
 /// Returns the command that answers a question, and ends after the step `until`.
-fn answer_command(resume: &str, until: Option<String>, confirmation: &Confirmation) -> String {
+fn answer_command(
+    session: &RunSession,
+    resume: &str,
+    until: Option<String>,
+    confirmation: &Confirmation,
+) -> String {
     let until = join_flags([("until", until)]);
     match confirmation {
         Confirmation::TypeName(name) => {
@@ -310,7 +316,10 @@ fn answer_command(resume: &str, until: Option<String>, confirmation: &Confirmati
         Confirmation::InPerson => {
             format!("{resume}{until}    # at a terminal, to answer the question")
         }
-        Confirmation::YesNo => format!("{resume} --yes{until}"),
+        Confirmation::YesNo => {
+            let given = join_flags([("confirm-outage", session.options.confirm_outage.clone())]);
+            format!("{resume} --yes{given}{until}")
+        }
     }
 }
 

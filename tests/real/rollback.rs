@@ -300,3 +300,12 @@ fn cluster_without_leader_is_abandoned_only_with_lose_writes() {
         .expect_words(&["cannot count what clients wrote"]);
     assert_back(&target);
 }
+
+#[test]
+fn next_command_keeps_the_consent_to_the_outage_that_a_script_has_given() {
+    let target = TestTarget::with_source(&["--entries=20"]);
+    target
+        .run(&["migrate-raft", "--confirm-outage=local"])
+        .expect_code(3)
+        .expect_words(&["--yes --confirm-outage local"]);
+}

@@ -67,8 +67,8 @@ impl Operation for Restore {
         let mut stashes = state.results_of("stash-unseal-key");
         if stashes.any(|it| it.summary.text == EMPTY_SECRET) {
             tasks.push(Remark::task(
-                "write the snapshot's shares into the unseal Secret, which is empty: its hook cannot unseal a member \
-                 that restarts",
+                "write the snapshot's shares into the unseal Secret, one per line in the field `unseal-key`. That field \
+                 is empty, so a member that restarts stays sealed",
             ));
         }
         tasks

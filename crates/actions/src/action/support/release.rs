@@ -116,7 +116,10 @@ pub(crate) fn describe_merge(
     change: &Change,
     branch: &Branch,
 ) -> String {
-    let verdict = change.add_verdict(result, "; merge it and pull, before you run `land`");
+    let verdict = change.add_verdict(
+        result,
+        "; publish it with `land --push`, then merge it and pull, and run `land` again",
+    );
     let (root, branch) = (quote(&root.to_string_lossy()), quote(&branch.name));
     format!("{verdict}. Read it with `git -C {root} show {branch}`")
 }
