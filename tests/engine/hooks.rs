@@ -30,7 +30,7 @@ fn each_resume_before_the_outage_repeats_its_hook_and_the_notice_after_it_goes_o
                 .await;
             let (first, has_started) = (
                 own.take_calls().0,
-                lab.state().outage_started_at().is_some(),
+                lab.journal_path().exists() && lab.state().outage_started_at().is_some(),
             );
             let ended = run(&lab).await;
             let second = own.take_calls().0;
