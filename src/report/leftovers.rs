@@ -11,8 +11,9 @@ use baoctl_actions::operation;
 use baoctl_actions::runbook::{Loaded, ManualStep, Step};
 use baoctl_checks::context::{
     AutoSeal, BackupJobs, FollowedSchedule, InRepository, KeptSnapshot, LostData, ReleaseGuard,
-    RunInputs, SavedValues, Source, StoppedCluster, SuspendedReconcilers, SyncedClients,
-    TestedAddresses, UnkeptRevision, VerifiedBackups, VerifiedKeys, fact,
+    RunInputs, SavedValues, SnapshotJobs, Source, StoppedCluster, SuspendedReconcilers,
+    SyncedClients, TestedAddresses, UnchangedValues, UnkeptRevision, VerifiedBackups, VerifiedKeys,
+    fact,
 };
 use baoctl_core::event::RolledBack;
 use baoctl_core::journal::{RETURN_TO_SOURCE, State};
@@ -82,9 +83,7 @@ pub(super) fn list_leftovers(state: &State, journal: &Path) -> Vec<Remark> {
                 .filter(Remark::is_task),
         );
     } else if !state.is_cleaning_up() && has_files_aside {
-        let aside = "Raft files that were moved aside on their volumes, until `baoctl cleanup` \
-                     removes them";
-        leftovers.push(aside.into());
+        leftovers.push(operation::FILES_ASIDE.into());
     } else if !state.is_rolling_back() {
         leftovers.extend(operation.lasting_task(state));
     }
@@ -206,8 +205,11 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<Remark> {
     let manual = steps.filter(is_after_outage).flat_map(|it| &it.manual);
     let committed = find_commit(state);
     let values = fact::<SavedValues>(state).and_then(|it| it.0);
+    let has_landed = state.results_of(RETURN_TO_SOURCE).next().is_some();
+    let is_unchanged = fact::<UnchangedValues>(state).is_some();
+    let are_values_settled = committed.is_some() || values.is_some() || has_landed || is_unchanged;
     let manual = manual
-        .filter(|it| **it != ManualStep::UpdateGit || committed.is_none() && values.is_none())
+        .filter(|it| **it != ManualStep::UpdateGit || !are_values_settled)
         .filter_map(|step| step.instruction(platform))
         .map(Remark::task);
     // Writes that the new cluster lacks come first.
@@ -219,7 +221,6 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<Remark> {
             .map(|it| it.0)
             .filter(Remark::is_task),
     );
-    let has_landed = state.results_of(RETURN_TO_SOURCE).next().is_some();
     let branch = committed.filter(|_| fact::<InRepository>(state).is_none() && !has_landed);
     leftovers.extend(branch.map(|it| Remark::task(format!("the change in Git: {it}"))));
     let previous = fact(state).filter(|_| platform == "host");
@@ -247,7 +248,7 @@ fn list_migration_leftovers(state: &State, platform: &str) -> Vec<Remark> {
     let backups = jobs.into_iter().chain(snapshots);
     leftovers.extend(backups.map(Remark::task));
     let has_moved = state.count_intents("switch-to-raft") > 0;
-    let has_no_jobs = fact::<BackupJobs>(state).is_none();
+    let has_no_jobs = fact::<BackupJobs>(state).is_none() && fact::<SnapshotJobs>(state).is_none();
     if has_moved && has_no_jobs && ["kubernetes", "host"].contains(&platform) {
         let offer =
             Remark::task("unless a job saves snapshots, set one up: `baoctl backup --schedule`");

@@ -11,7 +11,9 @@ use super::summary::summarize;
 use crate::ui::blocks::{describe_uncompared, was_compared};
 use crate::ui::sink::format_date_time;
 use crate::ui::{text, theme};
+use baoctl_actions::action::list_kinds_with;
 use baoctl_checks::context::{LaterChanges, SyncedClients, TestedAddresses};
+use baoctl_checks::contract::Property;
 use baoctl_core::event::{RolledBack, Summary};
 use baoctl_core::journal::{Record, State};
 use baoctl_core::model::Failure;
@@ -150,7 +152,7 @@ fn write_summary(out: &mut String, summary: &Summary, state: &State) {
 fn write_outage(out: &mut String, summary: &Summary, state: &State) {
     line(out, "\n### Outage\n");
     let Some(total) = summary.outage_seconds else {
-        let mut with_all_stopped = ["recover-quorum", "replace-stores"].into_iter();
+        let mut with_all_stopped = list_kinds_with(Property::PlacesStore);
         let none = if summary.was_down {
             "The server was down before the run, and serves again."
         } else if with_all_stopped.any(|kind| state.count_intents(kind) > 0) {

@@ -274,6 +274,54 @@ fn report_of_finished_run_has_leftovers_and_checksums() {
     assert_contains(&text, &expected);
 }
 
+#[test]
+fn task_is_left_out_if_the_run_knows_it_to_be_done() {
+    let list_tasks = |kind: &str, name: &str, value: serde_json::Value| {
+        let mut last = result("end", 0, kind, ActionStatus::AlreadyDone);
+        if let Record::Result { facts, .. } = &mut last {
+            facts.insert(name.to_owned(), value);
+        }
+        let mark = |mark| Record::Mark { mark };
+        let switch = Record::Intent {
+            action: ActionId::new("switch", 0, "switch-to-raft"),
+            calls: Vec::new(),
+            facts: BTreeMap::new(),
+            serves_clients: false,
+        };
+        let records = vec![
+            mark(Mark::OutageStarted),
+            switch,
+            result("switch", 0, "switch-to-raft", ActionStatus::Done),
+            mark(Mark::OutageEnded),
+            result("finish", 0, "resume-automation", ActionStatus::AlreadyDone),
+            last,
+            Record::Finished,
+        ];
+        let directory = tempfile::tempdir().unwrap();
+        let path = write_journal(directory.path(), records);
+        let tasks = list_leftovers(&journal::read(&path).unwrap(), &path);
+        ["save the new values", "backup --schedule"]
+            .map(|task| tasks.iter().any(|it| it.text.contains(task)))
+    };
+    let none = serde_json::Value::Null;
+    assert_eq!(
+        list_tasks("save-values", "saved-values", none.clone()),
+        [true, true]
+    );
+    assert_eq!(
+        list_tasks("save-values", "unchanged-values", true.into()),
+        [false, true]
+    );
+    assert_eq!(
+        list_tasks(journal::RETURN_TO_SOURCE, "other", none),
+        [false, true]
+    );
+    assert_eq!(
+        list_tasks("check-guard-rails", "snapshot-jobs", vec!["nightly"].into()),
+        [true, false]
+    );
+}
+
 /// Every section of a run with a comparison, a rewind and an outage.
 #[test]
 fn report_shows_comparison_outage_steps_and_calls() {

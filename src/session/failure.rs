@@ -19,7 +19,7 @@ use baoctl_core::model::{Failure, Finding, Impact, Mode, quote};
 use baoctl_engine::{Engine, Error};
 
 const PREFLIGHT: &str = "preflight";
-const LOSE_WRITES: [&str; 2] = ["rollback --export FILE", "rollback --lose-writes"];
+const WAYS_TO_LOSE_WRITES: [&str; 2] = ["rollback --export FILE", "rollback --lose-writes"];
 const STILL_SERVES: &str = "still-serves";
 const ABANDON_DATA: &str = "abandon-data";
 
@@ -85,7 +85,7 @@ fn next_commands(
     let resume = format!("{again}{}", join_flags([("until", until.clone())]));
     let start = |remedy| start_again(session, state, &remedy);
     let resume_with = |flags: &str| vec![format!("{resume} {flags}")];
-    let lose_writes = || LOSE_WRITES.map(on_run).to_vec();
+    let lose_writes = || WAYS_TO_LOSE_WRITES.map(on_run).to_vec();
     let keep_writes = || Vec::from_iter(Rollback::of(engine).suggest_keeping().map(on_run));
     let mut next: Vec<String> = match (error, error.remedy()) {
         (Error::NoSuchStep { .. }, _) => vec![format!("baoctl runbook show {}", engine.plan.name)],

@@ -5,7 +5,7 @@ use super::output::Verbosity;
 use super::summary::{Page, format_leftovers};
 use super::text::{self, format_count, format_seconds};
 use super::theme::{Role, Theme, describe_impact, describe_mode, describe_step};
-use baoctl_core::event::{Banner, Plan, PlannedAction, PlannedStep, RolledBack, Summary};
+use baoctl_core::event::{Banner, Level, Plan, PlannedAction, PlannedStep, RolledBack, Summary};
 use baoctl_core::model::{Failure, Impact, ParityCounts, StepStatus};
 
 /// Columns of a number, an impact and the blanks in the list of planned steps.
@@ -254,16 +254,23 @@ pub(super) struct SummaryRow {
     pub(super) is_routine: bool,
 }
 
-/// Formats a request with its difference, whose lines stay as they are: the operator copies them.
-pub(super) fn format_manual_change(message: &str) -> Vec<Line> {
-    let (request, change) = message.split_once('\n').unwrap_or((message, ""));
-    let warning = |text: &str| Text::new(Role::Warn, text);
-    let first = Line::new(warning("warning"), warning("  ! "), request);
+/// Formats a note. The lines of a difference in it stay as they are: the operator may copy them.
+pub(super) fn format_note(level: Level, message: &str, theme: Theme) -> Vec<Line> {
+    let (detail, info) = (theme.symbol("  · ", "  - "), theme.symbol("  › ", "  > "));
+    let warning = Text::new(Role::Warn, "warning");
+    let (topic, role, mark, verbosity) = match level {
+        Level::Detail => ("detail".into(), Role::Dim, detail, Verbosity::Verbose),
+        Level::Info => ("note".into(), Role::Accent, info, Verbosity::Normal),
+        Level::Warn => (warning, Role::Warn, "  ! ", Verbosity::Quiet),
+    };
+    let with_change = message.split_once('\n').filter(|it| it.1.contains("@@ -"));
+    let (text, change) = with_change.unwrap_or((message, ""));
+    let first = Line::new(topic, Text::new(role, mark), text);
     let change = change
         .lines()
         .map(|it| Line::new("change", "    ", it).unwrapped());
     let lines = std::iter::once(first).chain(change);
-    lines.map(|it| it.at_verbosity(Verbosity::Quiet)).collect()
+    lines.map(|it| it.at_verbosity(verbosity)).collect()
 }
 
 /// Says in one line how a finished run ended.

@@ -14,7 +14,7 @@ use super::sink::{Clock, format_time};
 use super::summary::{Page, format_brief_summary};
 use super::theme::{self, Role, Theme};
 use super::{blocks, text};
-use baoctl_core::event::{Event, Level, Plan, Summary};
+use baoctl_core::event::{Event, Plan, Summary};
 use baoctl_core::model::Remark;
 use baoctl_core::model::{ActionStatus, CheckStatus, Finding, Mode, StepStatus, counted};
 
@@ -216,23 +216,7 @@ impl Renderer {
                 let text = format!("from step {from} to step {to}: {why}");
                 Line::new(Text::new(Role::Warn, "rewind"), lead, text)
             }
-            Event::Note {
-                level: Level::Warn,
-                message,
-            } if message.contains("\n@@ ") => return blocks::format_manual_change(message),
-            Event::Note { level, message } => {
-                let note = |topic: Text, role, mark, verbosity| {
-                    let line = Line::new(topic, Text::new(role, mark), message.as_str());
-                    line.at_verbosity(verbosity)
-                };
-                let (detail, info) = (theme.symbol("  · ", "  - "), theme.symbol("  › ", "  > "));
-                let warning = Text::new(Role::Warn, "warning");
-                match level {
-                    Level::Detail => note("detail".into(), Role::Dim, detail, Verbosity::Verbose),
-                    Level::Info => note("note".into(), Role::Accent, info, Verbosity::Normal),
-                    Level::Warn => note(warning, Role::Warn, "  ! ", Verbosity::Quiet),
-                }
-            }
+            Event::Note { level, message } => return blocks::format_note(*level, message, theme),
             Event::OutageStarted => {
                 self.begin_outage(self.age());
                 let at = format_time((self.clock)());

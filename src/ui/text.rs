@@ -97,9 +97,9 @@ pub(crate) fn format_amount(unit: Unit, number: u64) -> String {
     }
 }
 
-/// Formats progress: `12.0 MiB of 48.0 MiB`.
+/// Formats progress: `12.0 MiB of 48.0 MiB`. Data that has outgrown its total is shown without that.
 pub(crate) fn format_progress(unit: Unit, done: u64, total: Option<u64>) -> String {
-    match (unit, total) {
+    match (unit, total.filter(|it| *it >= done)) {
         (_, None) => format_amount(unit, done),
         (Unit::Bytes, Some(total)) => format!("{} of {}", format_bytes(done), format_bytes(total)),
         (Unit::Entries, Some(total)) => {
@@ -180,6 +180,13 @@ mod tests {
         assert_eq!(percent(999, 1000), 99);
         assert_eq!(percent(u64::MAX, u64::MAX), 100);
         assert_eq!(percent(1, 0), 100);
+    }
+
+    #[test]
+    fn progress_never_exceeds_its_total() {
+        let format = |done| format_progress(Unit::Entries, done, Some(34));
+        assert_eq!(format(34), "34 of 34 entries");
+        assert_eq!(format(35), "35 entries");
     }
 
     #[test]

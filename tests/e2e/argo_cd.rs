@@ -452,10 +452,11 @@ pub fn argo_cd_follows_a_migration_an_upgrade_and_a_rollback() -> Figures {
     release.terminate_at(&["land", &repository], "Git to have what runs");
     assert_eq!(policies(), off);
     platform.shell("git push --quiet");
-    release.terminate_at(
+    let said = release.terminate_at(
         &["land", "--watch=15m", &repository],
         "changes of the release",
     );
+    assert!(!said.contains("argocd app sync"), "none is needed: {said}");
     assert_eq!(policies(), on);
     platform.await_status(child, "Synced");
     let gap = client.end();

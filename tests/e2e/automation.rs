@@ -83,7 +83,7 @@ pub fn full_automation_is_suspended_during_the_run() -> Figures {
     assert_eq!(sync(), "");
     let output = release.run(&release.with_consent(&RESUME)).expect(0);
     assert!(
-        output.text.contains("migrated; still suspended: "),
+        output.text.contains("suspended until `baoctl land`: "),
         "{}",
         output.text
     );

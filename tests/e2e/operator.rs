@@ -149,14 +149,17 @@ impl Release {
     }
 
     /// Sends one SIGTERM to a command that waits with these words. Expects its end, with a known outcome.
-    pub fn terminate_at(&self, args: &[&str], words: &str) {
+    pub fn terminate_at(&self, args: &[&str], words: &str) -> String {
         let mut child = self
             .command(&self.with_consent(args), &self.work())
             .stderr(Stdio::inherit())
             .spawn()
             .unwrap();
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        assert!(lines.any(|it| it.unwrap().contains(words)), "no `{words}`");
+        let mut said = String::new();
+        while !said.contains(words) {
+            said += &lines.next().expect(words).unwrap();
+        }
         let pid = rustix::process::Pid::from_child(&child);
         rustix::process::kill_process(pid, rustix::process::Signal::TERM).unwrap();
         crate::cluster::wait_for("end at the signal", || child.try_wait().unwrap().is_some());
@@ -166,6 +169,7 @@ impl Release {
             !status.contains("next:") && !status.contains("unknown"),
             "{status}"
         );
+        said
     }
 
     fn run_process(

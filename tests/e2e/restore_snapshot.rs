@@ -74,7 +74,10 @@ pub fn restore_after_loss(release: &Release) {
     empty(release, "raft", &release.members());
     let nightly = crate::backup::fetch(release);
     let restore = release.with_consent(&["restore", &nightly]);
-    restored(release, &release.run(&restore).expect(0));
+    let output = release.run(&restore).expect(0);
+    restored(release, &output);
+    let tasks = output.summary().to_string();
+    assert!(!tasks.contains("backup --schedule"), "it has one: {tasks}");
 }
 
 /// Deletes the pods and their volumes.

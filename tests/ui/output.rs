@@ -301,6 +301,19 @@ fn log_shows_progress_at_each_quarter_or_every_ten_seconds() {
 }
 
 #[test]
+fn log_has_a_line_for_each_line_of_a_difference() {
+    for level in [Level::Info, Level::Warn] {
+        let recording = Recording::default();
+        let log = recording.log(Theme::PLAIN, Verbosity::Normal);
+        let message = "changes:\n--- old\n+++ new\n@@ -1 +1 @@\n-file\n+raft".to_owned();
+        log.observe(&Event::Note { level, message });
+        let text = recording.take();
+        assert_eq!(text.lines().count(), 6, "{text}");
+        assert!(text.ends_with(" change: +raft\n"), "{text}");
+    }
+}
+
+#[test]
 fn quiet_log_keeps_warnings_failures_and_the_end() {
     let recording = Recording::default();
     let log = recording.log(Theme::PLAIN, Verbosity::Quiet);

@@ -110,9 +110,10 @@ impl Action for CheckGuardRails {
             "" => "nothing to repair".to_owned(),
             ids => format!("to repair: {ids}"),
         };
-        Ok(Observation::Done(
-            Evidence::new(summary).with(&Checks(findings)),
-        ))
+        let jobs = ctx.platform.snapshot_jobs().await.ok();
+        let jobs = jobs.filter(|it| !it.is_empty()).map(SnapshotJobs);
+        let evidence = Evidence::new(summary).with(&Checks(findings));
+        Ok(Observation::Done(evidence.with_optional(jobs)))
     }
 
     async fn apply(&self, _: &Context, _: Armed) -> Result<Outcome> {

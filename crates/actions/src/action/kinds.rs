@@ -5,7 +5,7 @@ use baoctl_checks::contract::{ActionKind, Property};
 use baoctl_core::model::Impact;
 
 /// Lists the kinds of action that have a property.
-pub(crate) fn list_kinds_with(property: Property) -> impl Iterator<Item = &'static str> {
+pub fn list_kinds_with(property: Property) -> impl Iterator<Item = &'static str> {
     let found = KINDS.iter().filter(move |it| it.has(property));
     found.map(|it| it.name)
 }

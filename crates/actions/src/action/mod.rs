@@ -90,8 +90,8 @@ pub use follow_schedule::FollowSchedule;
 pub use guard_release::GuardRelease;
 pub use keep_revisions::{KEEP_REVISIONS, KeepRevisions, RemoveKept};
 pub use keep_writes::KeepWrites;
-pub use kinds::has_property;
-pub(crate) use kinds::{Rule, is_kind, list_kinds_with};
+pub(crate) use kinds::{Rule, is_kind};
+pub use kinds::{has_property, list_kinds_with};
 pub use return_repository::{RETURN_REPOSITORY, ReturnRepository};
 pub use return_to_source::ReturnToSource;
 pub use save_values::SaveValues;
@@ -511,7 +511,7 @@ kinds::table! { |planned|
         Prerequisite("suspend-automation", "a Job could initialise an empty member");
 
     /// Makes a cluster of one voter from the most advanced store, if the quorum is lost.
-    RecoverQuorum {}: "recover-quorum", Outage, Ordered, [] => repair::Repair::Recover,
+    RecoverQuorum {}: "recover-quorum", Outage, Ordered, [PlacesStore] => repair::Repair::Recover,
         Prerequisite("save-stores", "it needs the saved store");
 
     /// Lets members join again without their old Raft files.
@@ -537,7 +537,7 @@ kinds::table! { |planned|
         Prerequisite("suspend-automation", "a Job could initialise an empty member");
 
     /// Moves all Raft files aside, and gives the first member the snapshot to restore.
-    ReplaceStores {}: "replace-stores", Outage, Ordered, [] => repair::ReplaceStores,
+    ReplaceStores {}: "replace-stores", Outage, Ordered, [PlacesStore] => repair::ReplaceStores,
         Prerequisite("save-last-writes", "a rollback needs every write");
 
     /// Writes the login and the job of a schedule of backups, or removes them.

@@ -46,5 +46,9 @@ impl Action for PrepareSnapshot {
 }
 
 fn evidence(copied: &SealedCopy) -> Evidence {
-    Evidence::new(format!("{} entries, ready to be restored", copied.entries)).with(copied)
+    let summary = format!(
+        "{} entries are ready to be restored, not counting the Raft TLS keyring, which is replaced",
+        copied.entries
+    );
+    Evidence::new(summary).with(copied)
 }

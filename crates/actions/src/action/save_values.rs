@@ -46,6 +46,7 @@ impl Action for SaveValues {
         };
         // Without the file, the runbook's manual step stays.
         let saved = platform.save_values(&ctx.file(FILE), &armed).await;
+        let unchanged = matches!(saved, Ok(None)).then_some(UnchangedValues(true));
         let line = saved.unwrap_or_else(|error| {
             ctx.note(Level::Warn, format!("cannot save the values: {error}"));
             None
@@ -55,6 +56,6 @@ impl Action for SaveValues {
                 "save the new values beside your own, and give them last in each deployment: `{it}`"
             ))
         });
-        Ok(evidence(&SavedValues(task)).into())
+        Ok(evidence(&SavedValues(task)).with_optional(unchanged).into())
     }
 }

@@ -199,17 +199,12 @@ fn evidence(ctx: &Context, all: &[Automation]) -> Evidence {
         };
         return Evidence::new(resumed).with(&SuspendedReconcilers { reminders });
     }
-    let done = if ctx.origin() == DataOrigin::Cluster {
-        "the cluster is changed"
-    } else {
-        "migrated"
-    };
     let names = join_names(suspended);
     let reminders = vec![Remark::task(format!(
         "automation stays suspended ({names}). Once Git has this release, resume it: {}",
         describe_landing(ctx)
     ))];
-    Evidence::new(format!("{done}; still suspended: {names}"))
+    Evidence::new(format!("suspended until `baoctl land`: {names}"))
         .with(&SuspendedReconcilers { reminders })
 }
 

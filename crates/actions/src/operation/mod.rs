@@ -23,6 +23,7 @@ mod vault;
 pub(crate) use baoctl_checks::contract::{Command, Operation, Progress};
 pub use baoctl_checks::contract::{OldData, Profile, RunKind, Service};
 pub use migrate::faster_runbook;
+pub use repair::FILES_ASIDE;
 pub use reseed::is_cluster_of_run;
 pub use route::{choose_route, list_routes};
 

@@ -11,7 +11,7 @@ use baoctl_core::model::Remark;
 pub(super) const COMMAND: Command = Command::of_request(RunKind::Repair, "repair");
 
 /// The leftover of each run that replaces the stores of members.
-pub(super) const FILES_ASIDE: &str =
+pub const FILES_ASIDE: &str =
     "Raft files that were moved aside on their volumes, until `baoctl cleanup` removes them";
 
 pub(super) struct Repair;

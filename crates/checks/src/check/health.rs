@@ -278,13 +278,14 @@ impl HealthCheck<'_> {
                 if !status.recovery_seal && in_secret.is_some_and(|it| it < status.t as usize) =>
             {
                 let why = format!(
-                    "the unseal Secret has fewer than the {} that {name} needs",
-                    counted(status.t, "share")
+                    "{name} needs {}, and the unseal Secret has {}",
+                    counted(status.t, "share"),
+                    in_secret.unwrap_or_default()
                 );
                 found.warn(
                     id,
                     why,
-                    "unless it has them from elsewhere, write today's shares into it",
+                    "write today's shares into that Secret, unless they come from elsewhere",
                 );
             }
             Some(Some(name)) => found.pass(id, format!("{name} unseals a member that restarts")),

@@ -30,7 +30,11 @@ impl SnapshotFile {
         let is_of_target = ctx.origin() == DataOrigin::Cluster && !ctx.is_overwrite();
         let why = describe_damage(&found.damaged);
         if found.damaged.is_empty() {
-            findings.pass(DECRYPTS, format!("{} entries decrypt", found.decrypted));
+            let (decrypted, all) = (found.decrypted, self.statistics.entries);
+            let message = format!(
+                "{decrypted} of {all} entries decrypt; the data keys do not cover the others, such as the seal's"
+            );
+            findings.pass(DECRYPTS, message);
         } else if is_of_target {
             let hint = "the member's store has this damage too. Keep your older snapshots, and see `baoctl docs backups`";
             findings.fail(DECRYPTS, why, hint);

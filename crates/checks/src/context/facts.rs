@@ -144,6 +144,8 @@ facts! {
     UnkeptRevision: "unkept-revision" from "keep-revisions",
     ReleaseGuard: "release-guard" from "guard-release",
     SavedValues: "saved-values" from "save-values",
+    UnchangedValues: "unchanged-values" from "save-values",
+    SnapshotJobs: "snapshot-jobs" from "check-guard-rails",
     InRepository: "in-repository" from "write-repository",
     KeptSnapshot: "kept-snapshot" from "keep-snapshot",
     Achievement: "achievement" from "roll-members` or `activate-keys",
@@ -164,6 +166,14 @@ pub struct ReleaseGuard(pub Remark);
 /// The manual step for the file with the changed values; `None` if there is no such file.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct SavedValues(pub Option<Remark>);
+
+/// Set if the release has the values of its last deployment, so that none are to be saved.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct UnchangedValues(pub bool);
+
+/// The platform's jobs that save Raft snapshots.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct SnapshotJobs(pub Vec<String>);
 
 /// Says which copy of the data a cleanup has kept.
 #[derive(Debug, Serialize, Deserialize)]

@@ -56,6 +56,8 @@ pub enum Property {
     ServesRollback,
     /// It is a program before the outage, which each resumed run repeats until that has started.
     BeforeOutage,
+    /// It gives the first member a store while all members are stopped. No outage is recorded for that.
+    PlacesStore,
 }
 
 /// The role of an undo. It decides how a rollback continues after a failure.

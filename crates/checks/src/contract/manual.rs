@@ -27,8 +27,8 @@ impl ManualStep {
                  This tests the Services: `baoctl check`"
             }
             Self::UpdateGit => {
-                "save the new values, or the next deployment brings the old storage back, unless your values say \
-                 Raft already. helm prints them with `get values`. In your Git checkout, this commits them: `baoctl land`"
+                "save the new values, or the next deployment undoes what this run has changed, such as the \
+                 storage. helm prints them with `get values`. In your Git checkout, this commits them: `baoctl land`"
             }
         })
     }

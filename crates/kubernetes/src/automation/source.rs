@@ -126,7 +126,7 @@ impl KubernetesPlatform {
             format!("restarted: {}", restarted.keys().join(", "))
         };
         let names = all.iter().join(", ");
-        Ok(format!("{names} manage the release again; {servers}"))
+        Ok(format!("resumed: {names}; {servers}"))
     }
 
     pub(super) async fn set_id(&self) -> Result<(ObjectId, ObjectMeta)> {
@@ -256,11 +256,15 @@ impl KubernetesPlatform {
         for maker in self.makers_of(&set, metadata).await? {
             let name = format!("{} {}", maker.id.kind, maker.id.name);
             if maker.id.kind == APPLICATION {
+                // Until then its status is that of an earlier commit.
+                if maker.object.annotations().contains_key(REFRESH) {
+                    found.push(format!("Argo CD has yet to compare {name} with Git"));
+                    continue;
+                }
                 let map = &self.config_source.object;
                 let config = ObjectId::named("", "ConfigMap", &set.namespace, map);
                 let listed = [&set, &config].map(|it| find_resource(&maker.object, it));
-                let is_synced = !maker.object.annotations().contains_key(REFRESH)
-                    && listed.iter().flatten().all(|it| it["status"] == "Synced");
+                let is_synced = listed.iter().flatten().all(|it| it["status"] == "Synced");
                 // Only Argo CD renders its source. Git has more than the run applied, such as the hook.
                 let change = format!(
                     "{name} is out of sync. After the merge, run `argocd app diff {0}`. If it shows no change to storage, \

@@ -85,7 +85,9 @@ impl<R: Read> SnapshotReader<R> {
         Ok(entry.filter(|_| !self.finished))
     }
 
-    /// Returns the next entry like [`next_entry`](Self::next_entry), and counts it.
+    /// Returns the next entry like [`next_entry`](Self::next_entry), and counts its bytes.
+    ///
+    /// The number of entries is unknown before the end, and would add to that of an earlier pass.
     pub fn next_counted(&mut self, meter: &dyn Meter) -> Result<Option<(&str, &[u8])>> {
         let Some((key, value)) = self.next_entry()? else {
             return Ok(None);
@@ -94,7 +96,6 @@ impl<R: Read> SnapshotReader<R> {
         if self.entries() == 1 {
             meter.total(Unit::Bytes, self.state_bytes());
         }
-        meter.advance(Unit::Entries, 1);
         meter.advance(Unit::Bytes, length);
         Ok(self.state.as_ref().map(StateReader::entry))
     }

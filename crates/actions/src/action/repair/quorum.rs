@@ -6,11 +6,13 @@ use super::given_up::keep_given_up;
 use super::leader::connect_leader;
 use super::stores::{describe_stores, read_stores};
 use super::{broken_label, is_recovery};
+use crate::action::list_kinds_with;
 use crate::action::prelude::*;
 use crate::action::support::cluster::rollback_label;
 use crate::action::support::opening::read_file;
 use crate::action::support::run_files::{BACKUP_SNAPSHOT, WRITTEN_STORE};
 use baoctl_checks::check::open_keyring_of;
+use baoctl_checks::contract::Property;
 use baoctl_core::files::remove_file;
 use baoctl_storage::write_recovered_store;
 
@@ -151,9 +153,8 @@ pub(super) async fn place_store(ctx: &Context, saved_by: &str, armed: &Armed) ->
 pub(super) async fn replace_lost_store(ctx: &Context, armed: &Armed) -> Result<()> {
     let first = ctx.first()?;
     let runs = ctx.platform.instance(&first).await?.is_some();
-    let was_placed_earlier = ["recover-quorum", "replace-stores"]
-        .iter()
-        .any(|it| ctx.state.was_done_earlier(it));
+    let was_placed_earlier =
+        list_kinds_with(Property::PlacesStore).any(|it| ctx.state.was_done_earlier(it));
     if !was_placed_earlier || runs && ctx.reports(&first, |it| it.initialized).await? {
         return Ok(());
     }
