@@ -233,7 +233,8 @@ async fn find_live(args: &Args) -> Result<(Option<LiveRelease>, Option<String>)>
 fn describe_merge(change: &Change) -> String {
     match change.name_tool() {
         Some(tool) => format!("\nmerge it before {tool} applies the release again"),
-        None => "\nmerge it, then pull and repeat the command: Flux or Argo CD then manages the release again".to_owned(),
+        None => "\nmerge it and pull. Then `baoctl land` lets Flux or Argo CD manage the release again, and says if \
+                 Argo CD needs a sync first".to_owned(),
     }
 }
 

@@ -167,7 +167,9 @@ impl RunSession {
             trial.filter(|it| will_estimate && !state.is_some_and(|state| it.is_done(state)))
         {
             let end = engine.plan.actions().find(|it| it.inner.serves_clients());
-            let end = end.map_or_else(String::new, |it| format!(". It ends in step {}", it.step));
+            let end = end.map_or_else(String::new, |it| {
+                format!(". The outage ends in step {}", it.step)
+            });
             let step = &trial.step;
             notes.insert(
                 0,

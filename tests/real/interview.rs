@@ -223,7 +223,7 @@ fn nine_steps_with_typed_keys_are_resumed_and_each_screen_fits() {
     ] {
         assert!(plan.contains(&format!("  {word}")), "no {word} in\n{plan}");
     }
-    assert!(plan.contains("It ends in step restore"), "{plan}");
+    assert!(plan.contains("The outage ends in step restore"), "{plan}");
     let consent = first.assert_fits("? switch", "Type local to confirm");
     assert!(
         !consent.contains("release-reads") && consent.contains("of the checks"),

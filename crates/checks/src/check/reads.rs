@@ -45,7 +45,8 @@ pub(super) async fn check_switch(ctx: &Context, findings: &mut Findings) {
     match (&reads.obstacle, &reads.services) {
         _ if reads.is_inherited => {}
         (Some(why), _) => {
-            let why = format!("the run does not take sealed members out of the Services: {why}");
+            let why =
+                format!("the Services will also send clients to a member that is sealed: {why}");
             findings.warn(
                 id,
                 why,

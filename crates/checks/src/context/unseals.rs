@@ -10,7 +10,7 @@ use super::Context;
 
 /// The state of such a member, for the operator.
 pub const UNSEALED_TWICE: &str =
-    "was unsealed twice as it joined, and could stay active beside another leader";
+    "was unsealed twice as it joined, a race in OpenBao that could make it serve old data later";
 /// A member logs a line for each mount at each unseal.
 const LOG_LINES: usize = 10_000;
 const UNSEALED: &str = "vault is unsealed";

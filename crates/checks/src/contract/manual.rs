@@ -20,7 +20,8 @@ impl ManualStep {
     pub fn instruction(self, platform: &str) -> Option<&'static str> {
         (platform == "kubernetes").then_some(match self {
             Self::BackUpVolume => {
-                "take a snapshot of the source's volume with your own tool, in addition to the archive of this run"
+                "if you want a second backup beside the archive of this run, take a snapshot of the source's volume \
+                 with your own tool. The run does not wait for it"
             }
             Self::CheckClients => {
                 "check the clients outside the cluster, and those that have the server's address from a Secret. \

@@ -267,7 +267,7 @@ impl KubernetesPlatform {
                 let is_synced = listed.iter().flatten().all(|it| it["status"] == "Synced");
                 // Only Argo CD renders its source. Git has more than the run applied, such as the hook.
                 let change = format!(
-                    "{name} is out of sync. After the merge, run `argocd app diff {0}`. If it shows no change to storage, \
+                    "{name} is out of sync. After the merge, run `argocd app diff {0} --refresh`. If it shows no change to storage, \
                      replicas, image or seal, run `argocd app sync {0}`. If its values are in the Application itself, do \
                      both with what applies that",
                     maker.id.name

@@ -91,7 +91,7 @@ impl KubernetesPlatform {
                 let has_ui = all.iter().flatten().any(|it| it.name_any() == ui);
                 let keeps_probe =
                     self.driver == DriverKind::Manifests && planned.probe_path.is_none();
-                let why = "with this driver, that takes the values of the chart";
+                let why = "with this driver, only the values of the chart can change that";
                 reads.obstacle = (!self.generates_values() && !keeps_probe).then(|| why.to_owned());
                 reads.services = Some(ReadyServices { has_ui, ..planned });
             }
@@ -170,8 +170,8 @@ fn plan_probe(set: &StatefulSet) -> std::result::Result<ReadyServices, &'static 
         let spec = set.spec.as_ref();
         if spec.and_then(|it| it.pod_management_policy.as_deref()) != Some("Parallel") {
             return Err(
-                "the readiness probe accepts them, and with a stricter one a sealed \
-                        member would keep the later pods from starting",
+                "the readiness probe accepts it. The run keeps that probe, because the pods start in \
+                 order, and one that is not ready would hold back the others",
             );
         }
         // An empty member stays ready: an installation may wait for that before it initialises.

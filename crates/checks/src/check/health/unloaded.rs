@@ -27,7 +27,10 @@ impl HealthCheck<'_> {
         let hint = if found.list.iter().any(|it| it.status == CheckStatus::Fail) {
             "restart no member yet: that change may be why a check above fails".to_owned()
         } else {
-            format!("{} tries that, and loads it", self.suggest("restart"))
+            format!(
+                "{} tests the change on a scratch server, and then restarts one member at a time",
+                self.suggest("restart")
+            )
         };
         for same in compared.chunk_by(|a, b| a.0 == b.0) {
             let (members, names) = (same.iter().map(|it| it.1).join(", "), same[0].0.join(", "));
