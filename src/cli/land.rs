@@ -379,7 +379,7 @@ fn print_change(
     if !output.quiet {
         print_document(&change.diff)?;
         for title in &change.titles {
-            ui::print_note(&format!("- {title}"));
+            ui::print_note(&format!("change: {title}"));
         }
     }
     for task in change.list_tasks() {

@@ -50,7 +50,9 @@ pub(super) async fn check_switch(ctx: &Context, findings: &mut Findings) {
             findings.warn(
                 id,
                 why,
-                format!("give clients the leader's Service, or {GUIDE}"),
+                format!(
+                    "give clients the leader's Service, whose name ends in `-active`, or {GUIDE}"
+                ),
             );
         }
         (None, Some(_)) => findings.pass(id, "the chart's Services will leave sealed members out"),

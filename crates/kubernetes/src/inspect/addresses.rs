@@ -20,7 +20,7 @@ pub(super) async fn check_addresses(platform: &KubernetesPlatform) -> Result<Vec
     let names = blind.map(ResourceExt::name_any).join(", ");
     if !names.is_empty() && platform.members().len() > 1 {
         let message = format!("a sealed member would still get clients of these Services: {names}");
-        let hint = "give clients the leader's Service, or see `baoctl docs health`";
+        let hint = "give clients the leader's Service, whose name ends in `-active`, or see `baoctl docs consistent-reads`";
         findings.push(warn(message, hint));
     }
     Ok(findings)

@@ -118,7 +118,7 @@ pub(crate) fn describe_merge(
 ) -> String {
     let verdict = change.add_verdict(
         result,
-        "; publish it with `land --push`, then merge it and pull, and run `land` again",
+        "; publish it with `baoctl land --push`, then merge it and pull",
     );
     let (root, branch) = (quote(&root.to_string_lossy()), quote(&branch.name));
     format!("{verdict}. Read it with `git -C {root} show {branch}`")

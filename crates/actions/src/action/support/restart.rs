@@ -45,6 +45,10 @@ pub async fn restart_twice_unsealed(ctx: &Context, keys: &Keys, armed: &Armed) -
             restart_member(ctx, member, UNSEALED_TWICE, keys, armed).await?;
             await_write(ctx, &members, &keys.token, armed).await?;
             await_own_reads(ctx, member, keys).await;
+            ctx.note(
+                Level::Info,
+                format!("{member} has restarted, and is in order"),
+            );
         } else {
             let next = Remark::task("run `baoctl repair` once three voters are healthy");
             ctx.note(Level::Warn, format!("{next}: {member} {UNSEALED_TWICE}"));
