@@ -173,9 +173,7 @@ impl RunSession {
             let step = &trial.step;
             notes.insert(
                 0,
-                format!(
-                    "step {step} estimates the outage, before you are asked to confirm it{end}"
-                ),
+                format!("step {step} estimates the outage before you confirm it{end}"),
             );
         }
         let seconds = estimate.map(|estimate| estimate.seconds);
