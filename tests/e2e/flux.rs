@@ -521,6 +521,7 @@ pub fn full_flux_takes_the_release_back_after_the_merge() -> Figures {
     let pods = platform.pods();
     let landed = release.run(&land).expect(0);
     let returned = landed.finished("return-to-source");
+    assert!(returned.starts_with("resumed: "), "{returned}");
     let end = "; no server restarted";
     assert!(returned.ends_with(end), "{returned}");
     assert_eq!(platform.are_suspended(), [false, false]);
