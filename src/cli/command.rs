@@ -54,12 +54,16 @@ fn format_long_help() -> String {
 }
 
 /// The commands with a check that `--accept` names.
-const ACCEPTING: [&str; 5] = [
+const ACCEPTING: [&str; 9] = [
     "check",
+    "join",
     "migrate-raft",
     "migrate-vault",
     "migrate-seal",
+    "reseed",
     "rotate-keys",
+    "scale",
+    "upgrade",
 ];
 
 /// True for a flag that a command shares with others and has no use for.

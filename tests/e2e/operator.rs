@@ -13,6 +13,11 @@ use baoctl::cli::check_command_line;
 /// Longest time of a command; a longer one hangs.
 const LIMIT: Duration = Duration::from_mins(10);
 
+/// The tests have only patches of OpenBao whose standbys answer `sys/rekey` without a token.
+pub const ACCEPT_REKEY: &str = "--accept=raft-open-rekey";
+/// The commands that need it for several members.
+pub const WITH_STANDBYS: [&str; 5] = ["check", "migrate-raft", "migrate-vault", "reseed", "scale"];
+
 /// Returns the program under test: the one of this build, unless `BAOCTL_BINARY` names another.
 pub fn program() -> std::ffi::OsString {
     std::env::var_os("BAOCTL_BINARY").unwrap_or(env!("CARGO_BIN_EXE_baoctl").into())
@@ -82,6 +87,16 @@ impl Release {
     }
 
     pub fn command(&self, args: &[&str], work: &Path) -> Command {
+        let mut command = self.command_as_typed(args, work);
+        // An earlier release lacks that check.
+        if WITH_STANDBYS.contains(&args[0]) && self.program == program() {
+            command.arg(ACCEPT_REKEY);
+        }
+        command
+    }
+
+    /// Returns the command without [`ACCEPT_REKEY`].
+    pub fn command_as_typed(&self, args: &[&str], work: &Path) -> Command {
         let secret = format!("{}:{}", self.kind.unseal_secret, self.kind.unseal_field);
         let mut command = Command::new(&self.program);
         command

@@ -8,7 +8,7 @@ use serde_json::json;
 
 use crate::cluster::cluster;
 use crate::figures::Figures;
-use crate::operator::program;
+use crate::operator::{ACCEPT_REKEY, WITH_STANDBYS, program};
 use crate::pty::{CTRL_C, ESCAPE, Session};
 use crate::release::{Kind, PLAIN, Release};
 
@@ -69,6 +69,8 @@ pub fn full_first_migration_of_the_guide_works_as_it_is_printed() -> Figures {
     let type_line = |line: &str| {
         let line = line.replace(" prod ", &format!(" {} ", release.context()));
         let line = line.replace("-n vault", &format!("-n {namespace}"));
+        let has_standbys = WITH_STANDBYS.contains(&line.split(' ').nth(1).unwrap());
+        let line = format!("{line} {}", if has_standbys { ACCEPT_REKEY } else { "" });
         let mut command = CommandBuilder::new("sh");
         command.args(["-c", &format!("PATH=$PWD:$PATH; {line}")]);
         spawn(&release, &release.kubeconfig(), command)
@@ -115,14 +117,18 @@ pub fn full_answers_alone_move_a_release_and_resume_it() -> Figures {
     list_releases(&release);
 
     let (namespace, context) = (&release.namespace, release.context());
-    let mut first = start(&release, &release.kubeconfig(), &["migrate-raft"]);
+    let migrate = ["migrate-raft", "--accept", "raft-open-rekey"];
+    let mut first = start(&release, &release.kubeconfig(), &migrate);
     let at = first.choose(0, SERVER, &context);
     let at = first.reply(at, "may not list all namespaces", namespace);
     let at = first.choose(at, RELEASE, &format!("{namespace}/openbao"));
     let at = type_keys(&mut first, at);
     let at = first.choose(at, "Which route?", "migrate-raft ");
     let flags = format!("--context {context} --namespace {namespace}");
-    let at = first.expect(at, &format!("baoctl migrate-raft {flags} --ask-keys"));
+    let at = first.expect(
+        at,
+        &format!("baoctl {} {flags} --ask-keys", migrate.join(" ")),
+    );
     let at = first.reply(at, "[y/N]", "y");
     let at = first.expect(at, "to confirm");
     first.assert_fits("migrate-raft, live", "for a shorter outage");

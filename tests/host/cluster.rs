@@ -9,6 +9,8 @@ use serde_json::Value;
 use crate::machine::{BAOCTL, Container, assert_ends, attempt, image, outage, run, run_until};
 use crate::unit::{CONFIGURATION, LOG_IN, assert_old_data_is_whole, assert_serves};
 
+/// The tests have only patches of OpenBao whose standbys answer `sys/rekey` without a token.
+const ACCEPT_REKEY: &str = "--accept=raft-open-rekey";
 const JOIN: &str = "join-host";
 const NAMES: [&str; 3] = ["bao-1", "bao-2", "bao-3"];
 /// Lists the files of the data directory, without Raft files that were moved aside.
@@ -122,9 +124,11 @@ impl Machines {
         };
         let makes_cluster = ["check", "migrate-raft", "restore"].contains(&words[0]);
         let has_flag = self.has_standby_reads && makes_cluster && !words.contains(&"--overwrite");
+        let has_standbys = ["check", "migrate-raft"].contains(&words[0]);
         let words = [
             &["env", &path, &state, BAOCTL],
             words,
+            &[ACCEPT_REKEY][..has_standbys.into()],
             &["--standby-reads"][..has_flag.into()],
             &[&hosts, "--unit=openbao"],
             answers,
@@ -217,6 +221,12 @@ fn three_machines_become_one_cluster_and_return_byte_for_byte() {
     let refusal = ["ignores `disable_standby_reads`", "--standby-reads"];
     assert_ends(&machines.command(&["migrate-raft"]), 5, &refusal);
     machines.use_one_file();
+    let assert_needs_flag = |command: &str, words: &str| {
+        let mut command = machines.command(&[command]);
+        command.retain(|it| it != ACCEPT_REKEY);
+        assert_ends(&command, 5, &[words, "--accept raft-open-rekey"]);
+    };
+    assert_needs_flag("migrate-raft", "a standby of OpenBao 2.6.2");
     machines.machines[0].shell(&format!(
         "{LOG_IN}\nhead -c 900000 /dev/urandom | base64 | bao write -address=https://127.0.0.1:8200 cubbyhole/large value=-"
     ));
@@ -261,6 +271,7 @@ fn three_machines_become_one_cluster_and_return_byte_for_byte() {
     machines.assert_sudo_has_no_keys();
     let status = machines.baoctl(&["status"]);
     assert_eq!(status.matches("finished").count(), 3, "{status}");
+    assert_needs_flag("check", "answers sys/rekey/init");
     let health = machines.baoctl(&["check"]);
     assert_eq!(health.matches("1 may fail").count(), 3, "{health}");
     let forwarding = health.matches("standbys forward reads").count();

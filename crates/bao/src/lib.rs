@@ -24,5 +24,5 @@ pub use model::{
     AuditDevice, Health, Leader, Mount, RaftConfiguration, RaftServer, SealStatus, TokenDetails,
     VoterState, null_as_default,
 };
-pub use node::Node;
+pub use node::{KEY_ENDPOINTS, Node};
 pub use rotation::{Rotation, RotationCall, rotation_path};

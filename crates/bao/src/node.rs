@@ -16,6 +16,9 @@ use super::{
 use baoctl_core::journal::Armed;
 use baoctl_core::model::Meter;
 
+/// The endpoints that work with shares alone. A listener closes them by default.
+pub const KEY_ENDPOINTS: [&str; 2] = ["sys/rekey/init", "sys/generate-root/attempt"];
+
 /// One node, called directly and never through a Service. Changes need an [`Armed`].
 ///
 /// A call is repeated only after a 429: else only the caller knows whether it may be.
@@ -33,6 +36,10 @@ pub trait Node: Send + Sync {
     /// True if this standby passes each request without a header on consistency to its leader.
     async fn forwards_plain_requests(&self) -> Result<bool> {
         Ok(false)
+    }
+    /// `GET` of each of [`KEY_ENDPOINTS`] without a token: lists those that answer. Changes nothing.
+    async fn list_open_endpoints(&self) -> Result<Vec<&'static str>> {
+        Ok(Vec::new())
     }
 
     /// `PUT sys/init` with `shares` and `threshold`; deadline 60 s. Both are 0 for a server that

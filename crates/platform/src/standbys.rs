@@ -13,10 +13,13 @@ use baoctl_core::model::{Meter, parse_version};
 pub const CONSISTENT_READS: &str = "consistent-reads";
 /// The flag that lets standbys answer reads, and the input of a run that has it.
 pub const STANDBY_READS: &str = "standby-reads";
+/// The check of standbys for which [`forwards_rekey`] holds, as `--accept` names it.
+pub const OPEN_REKEY: &str = "raft-open-rekey";
 /// What a server does if [`drops_setting`] is true, and the cure.
 pub const DROPPED: &str =
     "ignores `disable_standby_reads`, because it starts with a directory or with several files";
-pub const ONE_FILE: &str = "start each server with one `-config=FILE`, or with OpenBao 2.7";
+pub const ONE_FILE: &str =
+    "start each server with one `-config=FILE`, or with OpenBao 2.6.6 or later";
 
 /// The changes for consistent reads. They are decided once, so the release and Git get the same.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -85,13 +88,52 @@ pub async fn forwards_reads(platform: &dyn Platform) -> Result<bool> {
 
 /// True if servers of this version drop `disable_standby_reads` at their start (openbao/openbao#3432).
 pub fn drops_setting(platform: &dyn Platform, version: &str) -> bool {
-    matches!(parse_version(version)[..], [2, 5 | 6, ..])
+    drops_merged_setting(version)
         && platform
             .standbys()
             .is_some_and(Standbys::merges_configurations)
 }
 
+fn drops_merged_setting(version: &str) -> bool {
+    matches!(parse_version(version)[..], [2, 5, ..] | [2, 6, 0..3, ..])
+}
+
+/// True if a standby of this version forwards `sys/rekey` past its listener (GHSA-h8fh-pmch-cjww).
+///
+/// The leader's cluster port answers it from 2.5.4 on. 2.6.6 and 2.7.3 have the fix.
+pub fn forwards_rekey(version: &str) -> bool {
+    matches!(
+        parse_version(version)[..],
+        [2, 5, (4..), ..] | [2, 6, 0..6, ..] | [2, 7, 0..3, ..]
+    )
+}
+
 /// True for a version whose standbys forward every read. It only warns of the unknown setting.
 pub fn predates_standby_reads(version: &str) -> bool {
     matches!(parse_version(version)[..], [0 | 1, _, ..] | [2, 0..5, ..])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_fault_of_standbys_ends_with_its_patch() {
+        for (version, drops, forwards) in [
+            ("2.4.4", false, false),
+            ("2.5.3", true, false),
+            ("2.5.4", true, true),
+            ("2.6.0-beta20260622", true, true),
+            ("2.6.2", true, true),
+            ("2.6.3", false, true),
+            ("2.6.5", false, true),
+            ("2.6.6", false, false),
+            ("2.7.2", false, true),
+            ("2.7.3", false, false),
+            ("2.8.0", false, false),
+        ] {
+            let found = (drops_merged_setting(version), forwards_rekey(version));
+            assert_eq!(found, (drops, forwards), "{version}");
+        }
+    }
 }

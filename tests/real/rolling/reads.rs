@@ -47,9 +47,27 @@ fn counter_has_each_acknowledged_addition_after_a_migration_without_flags() {
     assert_eq!(read(&target.leader()), 60);
     assert_consistent(&target);
     run(&target, &["repair", "--standby-reads"]).expect_code(2);
-    // The guide names this cost, as long as OpenBao has it.
+    // Local servers listen only on the loopback, so that is a warning.
     let ask = |member: String| target.send("GET", &member, "sys/rekey/init", "", &Value::Null);
     assert_eq!([target.leader(), follower(&target)].map(ask), [405, 200]);
+    let open = format!("{} answers sys/rekey/init", follower(&target));
+    let words = ["raft-open-rekey", &open, "on OpenBao 2.6.2"];
+    target.run(&["check"]).expect_code(0).expect_words(&words);
+}
+
+#[test]
+fn check_names_a_patch_whose_new_standbys_would_answer_a_rekey_without_a_token() {
+    let target = TestTarget::with_source(&["--entries=50"]);
+    for (flag, is_named) in [
+        ("--voters=3", true),
+        ("--voters=1", false),
+        ("--standby-reads", false),
+    ] {
+        let checked = target.run(&["check", flag]);
+        let out = &checked.expect_code(0).out;
+        let words = ["raft-open-rekey", "a standby of OpenBao 2.6.2"];
+        assert_eq!(words.map(|it| out.contains(it)), [is_named; 2], "{out}");
+    }
 }
 
 #[test]

@@ -64,6 +64,21 @@ impl Node for HttpNode {
         Ok(answer.parse::<Leader>()?.is_self)
     }
 
+    async fn list_open_endpoints(&self) -> Result<Vec<&'static str>> {
+        let mut open = Vec::new();
+        for path in crate::KEY_ENDPOINTS {
+            let answer = self.request_plainly(path).answer().await?;
+            match answer.status.as_u16() {
+                403..=405 => continue,
+                // The endpoint itself refuses, for example for want of recovery keys.
+                400 => {}
+                _ => drop(answer.accepted()?),
+            }
+            open.push(path);
+        }
+        Ok(open)
+    }
+
     async fn init(&self, shares: u32, threshold: u32, _armed: &Armed) -> Result<Keys> {
         let body = match shares {
             0 => json!({ "recovery_shares": 0, "recovery_threshold": 0 }),

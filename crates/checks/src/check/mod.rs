@@ -17,6 +17,7 @@ mod keys;
 mod migrator;
 mod next_start;
 mod offline;
+mod open_rekey;
 mod origin;
 mod other_cluster;
 mod other_release;
@@ -160,6 +161,12 @@ pub async fn run_preflight(ctx: &Context) -> Result<(Checked, Remedy)> {
             }
         }
     }
+    Box::pin(open_rekey::check_new_members(
+        ctx,
+        source.as_ref(),
+        &mut findings,
+    ))
+    .await?;
     let remedy = findings.choose_remedy();
     let checked = Checked {
         findings: findings.list,

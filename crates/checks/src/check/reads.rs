@@ -66,6 +66,7 @@ pub(super) async fn check_upgrade(
     [old, new]: [&str; 2],
     findings: &mut Findings,
 ) -> Result<()> {
+    super::open_rekey::check_upgrade(ctx, [old, new], findings).await?;
     let platform = ctx.platform.as_ref();
     if !predates_standby_reads(old) || predates_standby_reads(new) {
         return Ok(());
@@ -125,5 +126,6 @@ pub(super) async fn check_cluster(
     } else {
         findings.warn(RUNNING, format!("by the configuration, {STALE}"), set);
     }
+    Box::pin(super::open_rekey::check_cluster(ctx, version, findings)).await;
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! The checks that fail unless the operator accepts their harm with `--accept`.
 //!
 //! Each finds a loss that only the operator can prevent, in a way that `baoctl` cannot see: by a
-//! copy of a key, or by clients that use something else.
+//! copy of a key, by clients that use something else, or by a network that keeps strangers away.
 
 use crate::context::Context;
 
@@ -9,16 +9,17 @@ pub(super) const KEYS_OUT: &str = "keys-out";
 pub(super) const PLUGINS: &str = "server-plugins";
 
 /// The values of `--accept`.
-pub const RISKS: [&str; 4] = [
+pub const RISKS: [&str; 5] = [
     KEYS_OUT,
     "host-seal-reboot",
     PLUGINS,
     super::external::REGISTRATION,
+    baoctl_platform::standbys::OPEN_REKEY,
 ];
 
 /// Lists those of these checks that the operator has not accepted.
 pub(super) fn list_open(ctx: &Context) -> Vec<&'static str> {
-    // A rehearsal has neither clients nor the only keys.
+    // A rehearsal listens only on the loopback, and has neither clients nor the only keys.
     if ctx.platform.target().is_local() {
         return Vec::new();
     }

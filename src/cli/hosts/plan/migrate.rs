@@ -1,11 +1,12 @@
 //! The migration, its checks and its rollback: the first machine has the data, the others join it.
 
+use super::restore::RESTORE;
 use super::{CallKind, DRY_RUN, Decision, Flow, Next, Planner, Run, Verb, require_success};
 use crate::cli::hosts::flags::list_of_first;
 use crate::session::{CommandError, Exit};
 use baoctl_actions::operation::{RunKind, command_of};
 use baoctl_checks::context::{Cure, Problem};
-use baoctl_platform::standbys::{CONSISTENT_READS, DROPPED, ONE_FILE, STANDBY_READS};
+use baoctl_platform::standbys::{CONSISTENT_READS, DROPPED, ONE_FILE, OPEN_REKEY, STANDBY_READS};
 
 /// The flags that say what becomes of the writes of clients.
 const OF_WRITES: [&str; 3] = ["lose-writes", "export", "keep-writes"];
@@ -124,7 +125,25 @@ impl Planner<'_> {
             // The run of the first machine has made that choice.
             words.push(format!("--{STANDBY_READS}"));
         }
+        if self.inherits_open_rekey()? {
+            words.push(format!("--accept={OPEN_REKEY}"));
+        }
         Ok([words, self.list_address(member)?].concat())
+    }
+
+    /// True if the joins complete a restore, or a command that had accepted their open standbys.
+    fn inherits_open_rekey(&self) -> Flow<bool> {
+        let has_accepted = |run: &Run| {
+            let accepted = run.arguments.get("accept");
+            accepted.is_some_and(|all| all.split(',').any(|it| it == OPEN_REKEY))
+        };
+        let all = self.list_all()?;
+        let mut runs = all.iter().filter_map(|it| it.1.run_in_force());
+        Ok(match self.request.verb {
+            Verb::Restore => true,
+            Verb::Resume => runs.any(|it| it.command == RESTORE || has_accepted(it)),
+            _ => false,
+        })
     }
 
     /// Refuses a machine that cannot become a member.
