@@ -1,6 +1,7 @@
 //! Runs of a released version, continued by this one on their own servers.
 
 mod chains;
+mod offline;
 mod operations;
 mod rolling;
 
@@ -137,6 +138,17 @@ impl ReleasedRun {
         let (leader, token) = (target.leader(), token.expose_secret());
         let (_, secret) = target.ask("GET", &leader, "shop/1", token, &Value::Null);
         assert_eq!(secret["data"]["value"], value);
+    }
+
+    /// Asserts that the child namespaces of the runs `namespaces` and `config` serve their secret.
+    #[track_caller]
+    fn assert_children_serve(&self) {
+        let (target, token) = (&self.target, self.keys().token);
+        let (leader, token) = (target.leader(), token.expose_secret());
+        for path in ["team/shop/1", "team/inner/shop/1"] {
+            let (_, secret) = target.ask("GET", &leader, path, token, &Value::Null);
+            assert_eq!(secret["data"]["value"], "secret 1", "{path}");
+        }
     }
 
     fn clean_up(&self) {

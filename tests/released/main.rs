@@ -6,6 +6,14 @@ use baoctl_core::files::hash_file;
 use baoctl_testkit::released as fixtures;
 
 const RUNS: &[&str] = &[
+    "54513589/config",
+    "54513589/hooks",
+    "54513589/migrate-raft",
+    "54513589/migrate-raft-direct",
+    "54513589/migrate-raft-fast",
+    "54513589/namespaces",
+    "54513589/operator-migrate",
+    "54513589/restore",
     "565e4f8/migrate-raft",
     "565e4f8/migrate-raft-fast",
     "565e4f8/operator-migrate",
@@ -41,6 +49,7 @@ const RUNS: &[&str] = &[
 
 /// Runs that copy no data, and so compare none.
 const ROLLING_RUNS: &[&str] = &[
+    "54513589/restart",
     "62831938/migrate-seal",
     "62831938/rotate-keys",
     "62831938/upgrade",
@@ -75,6 +84,10 @@ fn released_runs_are_never_recorded_again() {
         "8306d0c2bd24c31486320964b6b4f1946976bdb3b2d5671a601e2b03d9bf6da0"
     );
     assert_eq!(
+        hash_file(fixtures::ROUTES.as_ref()).unwrap(),
+        "3346d611969178e6ffc76ee3b5ca916f6312e4da6c28f54851d2871ed3ef39ac"
+    );
+    assert_eq!(
         hash_file(fixtures::SCHEDULES.as_ref()).unwrap(),
         "150143bab179e353aa645640331447298a5e87d7cc7228eedbe553b361e3baa2"
     );
@@ -100,7 +113,7 @@ fn read_reports(name: &str) -> (String, String) {
 fn report_has_the_tasks_that_the_release_named() {
     let mut count = 0;
     let names = RUNS.iter().chain(ROLLING_RUNS);
-    for name in names.filter(|it| it.starts_with("62831938/")) {
+    for name in names.filter(|it| it.starts_with("62831938/") || it.starts_with("54513589/")) {
         let (report, recorded) = read_reports(&format!("{name}.finished"));
         for task in recorded.lines().filter(|it| it.starts_with("- to do: ")) {
             // The rest has commands and hints, which may get better.

@@ -43,6 +43,15 @@ pub const OPERATIONS: &str = concat!(
     "/../../tests/released/62831938.tar.xz"
 );
 
+/// The archive with `--config`, hooks, `restart` and each route: `54513589/…`.
+pub const ROUTES: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../../tests/released/54513589.tar.xz"
+);
+
+/// The files of a run with `--config`, which are on the server's volume.
+const RUN_ON_VOLUME: &str = "nodes/openbao-0/data/.baoctl/run";
+
 /// Returns the files of a run as a tar; `name` is for example `scale.midway`.
 pub fn read(name: &str) -> Vec<u8> {
     read_file(&format!("{name}.tar"))
@@ -56,6 +65,7 @@ pub fn read_file(name: &str) -> Vec<u8> {
         Some(("a1a95bef", name)) => (CHAINS, name),
         Some(("a1a95bef-schedules", name)) => (SCHEDULES, name),
         Some(("62831938", name)) => (OPERATIONS, name),
+        Some(("54513589", name)) => (ROUTES, name),
         _ => (ARCHIVE, name),
     };
     let output = Command::new("tar")
@@ -84,17 +94,42 @@ pub fn unpack(name: &str, state: &str, to: &Path) {
     let to = to.canonicalize().unwrap();
     let recorded = format!("/tmp/released/{}", strip_archive(name));
     let relocate = |text: &str| text.replace(&recorded, to.to_str().unwrap());
-    // A journal names the settings from before the run by their digest.
-    let digest = |text: &str| format!("\"{}\"", hex::encode(&Sha256::digest(text)[..6]));
-    let settings = fs::read_to_string(to.join("run/settings-before")).unwrap_or_default();
-    let digests = (digest(&settings), digest(&relocate(&settings)));
-    for file in ["local.json", "seal.hcl", "run/settings-before"].map(|it| to.join(it)) {
-        if let Ok(text) = fs::read_to_string(&file) {
+    let rewrite = |file: &Path| {
+        let text = fs::read_to_string(file).unwrap_or_default();
+        if !text.is_empty() {
             fs::write(file, relocate(&text)).unwrap();
         }
+        [&text, &relocate(&text)].map(|it| hex::encode(&Sha256::digest(it)[..6]))
+    };
+    for file in ["local.json", "seal.hcl", "nodes/openbao-0/config.hcl"] {
+        rewrite(&to.join(file));
     }
-    let earlier = fs::read_dir(to.join("run/runs")).into_iter().flatten();
-    let runs = earlier.map(|it| it.unwrap().path()).chain([to.join("run")]);
+    let run = Some(to.join(RUN_ON_VOLUME)).filter(|it| it.exists());
+    let run = run.unwrap_or_else(|| to.join("run"));
+    // A journal names the settings from before the run by their digest, and so may their file.
+    let mut digests = rewrite(&run.join("settings-before"));
+    for file in fs::read_dir(&run)
+        .unwrap()
+        .map(Result::unwrap)
+        .collect::<Vec<_>>()
+    {
+        if file
+            .file_name()
+            .to_str()
+            .unwrap()
+            .starts_with("configuration-")
+        {
+            digests = rewrite(&file.path());
+            fs::rename(
+                file.path(),
+                run.join(format!("configuration-{}", digests[1])),
+            )
+            .unwrap();
+        }
+    }
+    let digests = digests.map(|it| format!("\"{it}\""));
+    let earlier = fs::read_dir(run.join("runs")).into_iter().flatten();
+    let runs = earlier.map(|it| it.unwrap().path()).chain([run]);
     for file in runs.flat_map(|it| fs::read_dir(it).unwrap()) {
         let file = file.unwrap().path();
         let name = file.file_name().unwrap().to_str().unwrap();
@@ -103,7 +138,11 @@ pub fn unpack(name: &str, state: &str, to: &Path) {
             std::os::unix::fs::symlink(relocate(target.to_str().unwrap()), &file).unwrap();
         } else if name.starts_with("journal") && file.extension().is_some_and(|it| it == "jsonl") {
             let text = relocate(&fs::read_to_string(&file).unwrap());
-            fs::write(file, renew_checksums(&text.replace(&digests.0, &digests.1))).unwrap();
+            fs::write(
+                file,
+                renew_checksums(&text.replace(&digests[0], &digests[1])),
+            )
+            .unwrap();
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A run of each operation that 62831938 began or finished.
+//! A run of each operation that 62831938 or 54513589 began or finished.
 
 use super::*;
 
@@ -34,6 +34,31 @@ impl ReleasedRun {
         if self.name != "reseed" {
             self.assert_serves(storage, value);
         }
+        if self.name == "namespaces" {
+            // Tables of file storage break a namespace at the second unseal.
+            self.open(&self.target.platform().members());
+            self.assert_children_serve();
+        }
+        self.assert_hooks_ran(true);
+    }
+
+    /// Asserts what the programs of the run `hooks` have left at its end, or after its rollback.
+    #[track_caller]
+    fn assert_hooks_ran(&self, is_done: bool) {
+        if self.name != "hooks" {
+            return;
+        }
+        let files = fs::read_dir(self.target.work()).unwrap();
+        let names = files.map(|it| it.unwrap().file_name().into_string().unwrap());
+        let records = names.filter(|it| it.starts_with("change-0"));
+        assert_eq!(records.count(), usize::from(is_done));
+        let calls = fs::read_to_string(self.file("calls.txt")).unwrap();
+        let last = if is_done {
+            "after-run"
+        } else {
+            "after-outage (rollback: true)"
+        };
+        assert!(calls.lines().last().unwrap().starts_with(last), "{calls}");
     }
 
     #[track_caller]
@@ -42,7 +67,7 @@ impl ReleasedRun {
             self.configure("bao", json!(work::bao()));
         }
         let flags = match self.name {
-            "migrate-seal" | "repair" => &[][..],
+            "migrate-seal" | "repair" | "restart" => &[][..],
             _ => &["--lose-writes"],
         };
         self.succeed(&[&["rollback"], flags].concat());
@@ -51,6 +76,10 @@ impl ReleasedRun {
         if let Some((storage, value)) = before {
             self.assert_serves(storage, value);
         }
+        if self.name == "namespaces" {
+            self.assert_children_serve();
+        }
+        self.assert_hooks_ran(false);
     }
 }
 
@@ -65,7 +94,7 @@ fn continue_run(name: &'static str, before: Option<Served>, after: Served) {
     // New shares are valid for good, and the others have nothing to return to.
     let states = match fixtures::strip_archive(name) {
         "rotate-keys" => &[][..],
-        "restore" | "repair" => &["midway"],
+        "restore" | "repair" | "restart" => &["midway"],
         _ => &["midway", "finished"],
     };
     for state in states {
@@ -80,23 +109,38 @@ macro_rules! recorded {
 
             #[test]
             fn full_released_run_resumes_rolls_back_and_cleans_up() {
-                continue_run(concat!("62831938/", $name), $before, $after);
+                continue_run($name, $before, $after);
             }
         }
     )+};
 }
 
 recorded! {
-    migrate_raft: "migrate-raft", Some(OLD), MOVED;
-    migrate_raft_direct: "migrate-raft-direct", Some(OLD), MOVED;
-    migrate_seal: "migrate-seal", Some(MOVED), MOVED;
-    overwrite: "overwrite", Some(LATER), MOVED;
-    own_runbook: "own-runbook", Some(OLD), MOVED;
-    repair: "repair", None, LATER;
-    rescue: "rescue", Some(("pebbledb", "of the other cluster")), MOVED;
-    reseed: "reseed", Some(OLD), MOVED;
-    restore: "restore", None, MOVED;
-    rotate_keys: "rotate-keys", None, MOVED;
-    scale: "scale", Some(MOVED), MOVED;
-    upgrade: "upgrade", Some(MOVED), MOVED;
+    migrate_raft: "62831938/migrate-raft", Some(OLD), MOVED;
+    migrate_raft_direct: "62831938/migrate-raft-direct", Some(OLD), MOVED;
+    migrate_seal: "62831938/migrate-seal", Some(MOVED), MOVED;
+    overwrite: "62831938/overwrite", Some(LATER), MOVED;
+    own_runbook: "62831938/own-runbook", Some(OLD), MOVED;
+    repair: "62831938/repair", None, LATER;
+    rescue: "62831938/rescue", Some(("pebbledb", "of the other cluster")), MOVED;
+    reseed: "62831938/reseed", Some(OLD), MOVED;
+    restore: "62831938/restore", None, MOVED;
+    rotate_keys: "62831938/rotate-keys", None, MOVED;
+    scale: "62831938/scale", Some(MOVED), MOVED;
+    upgrade: "62831938/upgrade", Some(MOVED), MOVED;
+}
+
+mod routes {
+    use super::*;
+
+    recorded! {
+        hooks: "54513589/hooks", Some(OLD), MOVED;
+        migrate_raft: "54513589/migrate-raft", Some(OLD), MOVED;
+        migrate_raft_direct: "54513589/migrate-raft-direct", Some(OLD), MOVED;
+        migrate_raft_fast: "54513589/migrate-raft-fast", Some(OLD), MOVED;
+        namespaces: "54513589/namespaces", Some(OLD), MOVED;
+        operator_migrate: "54513589/operator-migrate", Some(OLD), MOVED;
+        restart: "54513589/restart", Some(MOVED), MOVED;
+        restore: "54513589/restore", None, MOVED;
+    }
 }
