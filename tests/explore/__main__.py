@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from episode import STEPS, Episode, Outcome, Settings
+from episode import STEPS_AFTER, Episode, Outcome, Settings
 from obstacles import isolate
 from script import Step, parse_steps
 from verdicts import STOP
@@ -21,8 +21,10 @@ def read_replay(name: str) -> list[Step]:
         steps = parse_steps(sys.stdin.read() if name == "-" else Path(name).read_text())
     except (OSError, ValueError) as error:
         raise argparse.ArgumentTypeError(str(error)) from None
-    if not steps or steps[0].name != "source" or any(it.name not in STEPS for it in steps[1:]):
-        raise argparse.ArgumentTypeError(f"a script has `source`, and then: {', '.join(STEPS)}")
+    known = STEPS_AFTER.get(steps[0].name) if steps else None
+    if not known or any(it.name not in known for it in steps[1:]):
+        forms = [f"`{first}`, and then: {', '.join(it)}" for first, it in STEPS_AFTER.items()]
+        raise argparse.ArgumentTypeError(f"a script has {'; or '.join(forms)}")
     return steps
 
 
@@ -40,7 +42,10 @@ def parse_arguments() -> argparse.Namespace:
         "--replay", type=read_replay, default=[], metavar="FILE", help="repeat a script; - is stdin"
     )
     add("--logs", type=Path, metavar="DIR", help="keep the script and the logs of each failure")
-    add("--accidents", action="store_true", help="draw faults that last, and follow `check`")
+    kinds = parser.add_mutually_exclusive_group().add_argument
+    kinds("--accidents", action="store_true", help="draw faults that last, and follow `check`")
+    kinds("--config", action="store_true", help="drive `--config`, and change its volume")
+    add("--count", type=int, metavar="N", help="start no seed after this number of accidents")
     add("--verbose", action="store_true", help="print each step and command")
     arguments = parser.parse_args()
     if not arguments.binary.is_file():
@@ -48,15 +53,18 @@ def parse_arguments() -> argparse.Namespace:
     return arguments
 
 
-def explore(seeds: Iterator[int], settings: Settings) -> list[Outcome]:
-    outcomes = []
+def explore(
+    seeds: Iterator[int], settings: Settings, outcomes: list[Outcome], count: int | None
+) -> None:
+    """Takes seeds until the time is over, or the outcomes of all jobs have `count` accidents."""
     while not STOP.is_set() and (seed := next(seeds, None)) is not None:
+        if count and sum(it.accidents for it in outcomes) >= count:
+            return
         it = Episode(seed, settings).run()
         outcomes.append(it)
         script = f"\n{it.failure}\n\n" if it.failure else ""
         line = f"seed {seed}: {it.steps} steps, {it.commands} commands: {it.ending}\n"
         print(line + script, end="", flush=True)
-    return outcomes
 
 
 def summarize(outcomes: list[Outcome]) -> str:
@@ -86,6 +94,7 @@ def main() -> int:
         known=frozenset(arguments.known.split(",")),
         is_verbose=arguments.verbose or bool(arguments.replay),
         draws_accidents=arguments.accidents,
+        draws_volumes=arguments.config,
         logs=arguments.logs,
         replay=arguments.replay,
     )
@@ -98,9 +107,11 @@ def main() -> int:
         timer = threading.Timer(arguments.minutes * 60, STOP.set)
         timer.daemon = True
         timer.start()
+    outcomes: list[Outcome] = []
     with ThreadPoolExecutor(arguments.jobs) as pool:
-        jobs = [pool.submit(explore, seeds, settings) for _ in range(arguments.jobs)]
-        outcomes = [it for job in jobs for it in job.result()]
+        work = (explore, seeds, settings, outcomes, arguments.count)
+        for job in [pool.submit(*work) for _ in range(arguments.jobs)]:
+            job.result()
     print(summarize(outcomes))
     if any(it.failure for it in outcomes):
         return 1

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import accidents
+import beside
 import by_hand
 import commands
 import model
@@ -19,6 +20,8 @@ from verdicts import Ended, Inconclusive, NotYet, Stopped, Violation
 from world import World
 
 STEPS = commands.STEPS | by_hand.STEPS | accidents.STEPS | second_accidents.STEPS
+# The steps that may follow each first line of a script.
+STEPS_AFTER = {"source": list(STEPS), "volume": list(beside.STEPS)}
 
 
 @dataclass(frozen=True)
@@ -30,6 +33,7 @@ class Settings:
     known: frozenset[str]
     is_verbose: bool
     draws_accidents: bool
+    draws_volumes: bool
     logs: Path | None
     replay: list[Step]
 
@@ -60,7 +64,12 @@ class Episode:
 
     def run(self) -> Outcome:
         try:
-            self.take_steps()
+            replay = self.settings.replay
+            is_beside = replay[0].name == "volume" if replay else self.settings.draws_volumes
+            if is_beside:
+                self.take_steps_beside()
+            else:
+                self.take_steps()
         except Ended:
             self.outcome.steps += 1
         except Stopped:
@@ -100,6 +109,26 @@ class Episode:
                 raise violation
             self.show_progress()
 
+    def take_steps_beside(self) -> None:
+        """Takes the steps of `--config`. The last drawn one is a start, which checks the others."""
+        seed, replay = self.outcome.seed, self.settings.replay
+        steps = [replay[0] if replay else beside.draw_volume(seed)]
+        self.transcript.add_step(steps[0])
+        operator = beside.Beside(self.world, steps[0])
+        try:
+            for number in range(1, len(replay) or self.settings.steps + 1):
+                if replay:
+                    steps.append(replay[number])
+                else:
+                    is_last = number == self.settings.steps
+                    steps.append(Step("start") if is_last else operator.draw(seed, steps))
+                self.transcript.add_step(steps[-1])
+                operator.take(steps[-1])
+                self.outcome.steps += 1
+                self.show_progress()
+        finally:
+            self.outcome.changes = operator.volume.writes
+
     def show_progress(self) -> None:
         lines, self.shown = self.transcript.lines[self.shown :], len(self.transcript.lines)
         if self.settings.is_verbose:
@@ -117,6 +146,7 @@ class Episode:
         texts = {"script.sh": self.outcome.failure, "last-command.log": self.world.terminal.last}
         files = {f"{it.parent.name}.log": it for it in self.directory.glob("prod/nodes/*/*.log")}
         files |= {it.name: it for it in self.directory.glob("prod/run/*.jsonl")}
+        files |= {it.name: it for it in self.directory.glob("data*/.baoctl/run/*.jsonl")}
         texts |= {name: file.read_text(errors="replace") for name, file in files.items()}
         for name, text in texts.items():
             (logs / name).write_text(self.transcript.redact(text) + "\n")

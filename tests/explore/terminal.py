@@ -56,6 +56,8 @@ class Terminal:
         self.environment = {"PATH": os.environ["PATH"], "HOME": str(directory)}
         if "TMPDIR" in os.environ:
             self.environment["TMPDIR"] = os.environ["TMPDIR"]
+        # The flags that each typed command gets, unless it has them.
+        self.flags = {"--work-dir": ["prod"], "--yes": [], "--confirm-outage": ["local"]}
         self.commands = 0
         self.last = ""
 
@@ -90,8 +92,8 @@ class Terminal:
 
     def type(self, words: list[str], watcher: Watcher | None = None) -> Output:
         """Runs a command that changes something, consents to it, and adds it to the transcript."""
-        flags = {"--work-dir": ["prod"], "--yes": [], "--confirm-outage": ["local"]}
-        more = [it for name, value in flags.items() if name not in words for it in (name, *value)]
+        flags = self.flags.items()
+        more = [it for name, value in flags if name not in words for it in (name, *value)]
         self.transcript.add_note(f"$ baoctl {shlex.join(words)}")
         began = time.monotonic()
         output = self.run(words + more, watcher)
