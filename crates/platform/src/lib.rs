@@ -28,6 +28,7 @@ mod secrets;
 mod servers;
 pub mod settings;
 pub mod standbys;
+pub mod start_inputs;
 pub mod stores;
 mod surroundings;
 mod volumes;

@@ -9,6 +9,7 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 
 use super::config::change_seals;
+use super::start_inputs::StartInputs;
 use super::{Error, Result, SwitchPlan};
 use baoctl_bao::{HttpNode, Keys, Node, Transport};
 use baoctl_core::files;
@@ -79,7 +80,7 @@ pub struct TransitAccess {
 
 /// Changes what the members start with. `before` names the settings from before the run.
 #[async_trait]
-pub trait ServerSettings: Send + Sync {
+pub trait ServerSettings: StartInputs {
     /// Returns the name of the settings as they are now.
     async fn name_settings(&self) -> Result<String>;
     /// Makes the checks of the platform. `writes_key` is true if the unseal Secret may change.
@@ -94,8 +95,6 @@ pub trait ServerSettings: Send + Sync {
     ) -> Result<Vec<Finding>> {
         Ok(Vec::new())
     }
-    /// Runs [`FIND_UNWRITABLE`](crate::next_start::FIND_UNWRITABLE) on these files, as the member's server.
-    async fn find_unwritable(&self, member: &str, files: &[String]) -> Result<String>;
     /// Names what the next start of a running member would load, and its last start has not.
     async fn list_unloaded(&self, member: &str) -> Result<Vec<String>>;
     /// Names the operator's configuration files with a seal in force, once for each seal.

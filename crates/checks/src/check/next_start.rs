@@ -7,7 +7,7 @@ use crate::context::{Context, Keys, Request, Result};
 use baoctl_bao::{AuditDevice, Node};
 use baoctl_core::model::{CheckStatus, Finding, fits_tag, parse_version, quote};
 use baoctl_platform::SealStage;
-use baoctl_platform::next_start::{judge_logs, keep_files};
+use baoctl_platform::next_start::{FIND_UNWRITABLE, judge_logs, keep_files};
 
 /// Names a member whose restart would start another version. It fails for an older one.
 ///
@@ -76,7 +76,7 @@ pub(super) async fn check_logs(
     let mut finding = judge_logs(
         &ctx.platform
             .settings()
-            .find_unwritable(member, &files)
+            .run_as_server(member, FIND_UNWRITABLE, &files)
             .await,
     );
     if finding.status != CheckStatus::Pass {

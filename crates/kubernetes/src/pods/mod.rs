@@ -8,5 +8,6 @@ pub mod placement;
 pub mod probe;
 pub mod scratch;
 mod servers;
+mod start_inputs;
 pub mod status;
 mod unloaded;

@@ -29,6 +29,7 @@ use baoctl_platform::config::ServerConfig;
 use baoctl_platform::config::hcl::Object;
 use baoctl_platform::next_start::{FIND_UNWRITABLE, check_audit, list_written, read_audit};
 use baoctl_platform::settings::{keep, name_of, recall};
+use baoctl_platform::start_inputs::StartInputs;
 use baoctl_platform::{
     NewSeal, Platform, Result, RollbackKeeper, ServerChange, ServerSettings, SwitchPlan,
     TransitAccess, bail, refused,
@@ -85,19 +86,11 @@ impl ServerSettings for KubernetesPlatform {
             read_audit(node, keys).await?,
         );
         let files = list_written(&body, &loaded);
-        let unwritable = self.find_unwritable(node.name(), &files).await;
+        let unwritable = self
+            .run_as_server(node.name(), FIND_UNWRITABLE, &files)
+            .await;
         let load = "take the stanza out of the release until the run is over";
         Ok(vec![check_audit(&body, &loaded, &unwritable, load)])
-    }
-
-    async fn find_unwritable(&self, member: &str, files: &[String]) -> Result<String> {
-        if files.is_empty() {
-            return Ok(String::new());
-        }
-        let files: Vec<&str> = files.iter().map(String::as_str).collect();
-        let shell = Shell::new(&self.cluster, member, &self.layout.container);
-        let printed = shell.run(FIND_UNWRITABLE, &files).await?;
-        Ok(String::from_utf8_lossy(&printed).into_owned())
     }
 
     async fn list_unloaded(&self, member: &str) -> Result<Vec<String>> {

@@ -122,10 +122,18 @@ impl RunningServer {
         end.is_some_and(|end| self.line[1..=end].iter().all(is_wrapper))
     }
 
+    /// Returns the id of the server below a process.
+    pub fn find_id(main: u32) -> Option<u32> {
+        let mut all = Self::find_all().into_iter();
+        all.find(|it| it.line.contains(&main))?
+            .line
+            .first()
+            .copied()
+    }
+
     /// Returns the second in which the server below a process has started.
     pub fn find_start(main: u32) -> Option<SystemTime> {
-        let mut all = Self::find_all().into_iter();
-        let id = Pid::from_u32(*all.find(|it| it.line.contains(&main))?.line.first()?);
+        let id = Pid::from_u32(Self::find_id(main)?);
         let mut system = System::new().ok()?;
         let (only, kind) = (
             ProcessesToUpdate::Some(&[id]),
@@ -137,8 +145,7 @@ impl RunningServer {
 
     /// Returns the supplementary groups and the root directory of the server below a process.
     pub fn find_view(main: u32) -> Option<[String; 2]> {
-        let all = Self::find_all();
-        let id = all.iter().find(|it| it.line.contains(&main))?.line[0];
+        let id = Self::find_id(main)?;
         let groups = read_status_line(id, "Groups:")?;
         // Root of a machine that is a container itself may not look into the process.
         let root = Some(format!("/proc/{id}/root")).filter(|it| Path::new(it).is_dir());

@@ -15,7 +15,7 @@ use baoctl_core::files;
 use baoctl_core::journal::Armed;
 use baoctl_core::model::{Finding, Meter};
 use baoctl_platform::config::{change_seals, list_seals};
-use baoctl_platform::next_start::{FIND_UNWRITABLE, read_audit};
+use baoctl_platform::next_start::read_audit;
 use baoctl_platform::settings::{PlannedText, keep, name_of};
 use baoctl_platform::{
     NewSeal, Platform, Result, ServerChange, ServerSettings, SwitchPlan, TransitAccess, bail,
@@ -95,11 +95,6 @@ impl ServerSettings for HostPlatform {
         let (audit, out) = (read_audit(node, &keys).await?, out.map(Path::to_owned));
         blocking(move || next_start::inspect(&installation, &change, &keys, &audit, out.as_deref()))
             .await
-    }
-
-    async fn find_unwritable(&self, _: &str, files: &[String]) -> Result<String> {
-        let (installation, files) = (self.installation.clone(), files.to_vec());
-        blocking(move || next_start::run_as_server(&installation, FIND_UNWRITABLE, &files)).await
     }
 
     async fn list_unloaded(&self, _: &str) -> Result<Vec<String>> {

@@ -116,6 +116,12 @@ impl Unit {
         }
     }
 
+    /// Returns the id of its main process as it is now, after any restart; 0 if it has none.
+    pub fn read_main(&self) -> Result<u32> {
+        let shown = self.show("MainPID")?;
+        Ok(find_property(&shown, "MainPID").parse().unwrap_or_default())
+    }
+
     /// Finds the server in its command.
     fn read_command(&self) -> Option<ServerProcess> {
         let directory = self.directory.clone();

@@ -25,6 +25,7 @@ mod servers;
 mod settings;
 mod staged_data;
 pub(super) mod standbys;
+mod start_inputs;
 mod stores;
 mod topology;
 mod volume;

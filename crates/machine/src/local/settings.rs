@@ -1,7 +1,6 @@
 //! Changes the seal of the local servers. Their version is that of their program.
 
 use std::path::Path;
-use std::process::Command;
 
 use async_trait::async_trait;
 use serde_json::Value;
@@ -13,12 +12,12 @@ use baoctl_bao::{Keys, Node};
 use baoctl_core::files::{file_error, read_text};
 use baoctl_core::journal::Armed;
 use baoctl_core::model::{Finding, Meter};
-use baoctl_core::program;
 use baoctl_platform::config::list_differences;
 use baoctl_platform::next_start::{FIND_UNWRITABLE, judge_logs, keep_files};
 use baoctl_platform::settings::{PlannedText, keep, name_of};
+use baoctl_platform::start_inputs::StartInputs;
 use baoctl_platform::{
-    NewSeal, Platform, Result, ServerChange, ServerSettings, SwitchPlan, TransitAccess, refused,
+    NewSeal, Platform, Result, ServerChange, ServerSettings, SwitchPlan, TransitAccess,
 };
 
 impl LocalPlatform {
@@ -51,17 +50,12 @@ impl ServerSettings for LocalPlatform {
             .values()
             .filter_map(|it| it.options.get("file_path"));
         let files = keep_files(places.map(String::as_str));
-        let unwritable = self.find_unwritable(node.name(), &files).await;
+        let unwritable = self
+            .run_as_server(node.name(), FIND_UNWRITABLE, &files)
+            .await;
         Ok(Vec::from_iter(
             out.is_none().then(|| judge_logs(&unwritable)),
         ))
-    }
-
-    async fn find_unwritable(&self, member: &str, files: &[String]) -> Result<String> {
-        let mut command = Command::new("sh");
-        command.args(["-c", FIND_UNWRITABLE, "sh"]).args(files);
-        command.current_dir(self.files(member)?.directory());
-        program::run(&mut command, &[]).map_err(|error| refused!("`sh` failed: {error}"))
     }
 
     async fn list_unloaded(&self, member: &str) -> Result<Vec<String>> {

@@ -3,6 +3,8 @@
 use async_trait::async_trait;
 use baoctl_core::journal::Armed;
 use baoctl_core::model::{Finding, Meter};
+use baoctl_platform::config::hcl::Object;
+use baoctl_platform::start_inputs::{StartInputs, StorePlace};
 use baoctl_platform::{
     NewSeal, Result, SealStage, ServerChange, ServerSettings, SwitchPlan, TransitAccess,
 };
@@ -55,6 +57,21 @@ impl Settings {
 }
 
 #[async_trait]
+impl StartInputs for ScriptedPlatform {
+    async fn run_as_server(&self, _: &str, _: &str, _: &[String]) -> Result<String> {
+        Ok(String::new())
+    }
+
+    async fn read_next_config(&self, _: &str) -> Result<Object> {
+        Ok(Object::default())
+    }
+
+    async fn locate_store(&self, _: &str) -> Result<StorePlace> {
+        Ok(StorePlace::default())
+    }
+}
+
+#[async_trait]
 impl ServerSettings for ScriptedPlatform {
     async fn name_settings(&self) -> Result<String> {
         self.read(|world| world.release.revision.to_string()).await
@@ -62,10 +79,6 @@ impl ServerSettings for ScriptedPlatform {
 
     async fn inspect_for(&self, _: &ServerChange, _: bool) -> Result<Vec<Finding>> {
         Ok(Vec::new())
-    }
-
-    async fn find_unwritable(&self, _: &str, _: &[String]) -> Result<String> {
-        Ok(String::new())
     }
 
     async fn list_unloaded(&self, _: &str) -> Result<Vec<String>> {

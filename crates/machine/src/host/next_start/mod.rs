@@ -2,6 +2,7 @@
 
 mod changed_files;
 mod hooks;
+mod inputs;
 mod seal_files;
 
 use std::os::unix::fs::MetadataExt;
@@ -104,7 +105,7 @@ pub(super) fn run_as_server(
             (it.engine, ["exec".to_owned(), user, server.name.clone()])
         }
         Runner::Unit(unit) => {
-            let [groups, root] = RunningServer::find_view(unit.main).ok_or_else(unseen)?;
+            let [groups, root] = RunningServer::find_view(unit.read_main()?).ok_or_else(unseen)?;
             let user = format!("--userspec=+{user}:+{group}");
             ("chroot", [user, format!("--groups={groups}"), root])
         }
