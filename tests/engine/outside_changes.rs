@@ -301,11 +301,12 @@ fn mount_added_after_preflight_is_no_difference() {
 }
 
 #[test]
-fn standbys_without_reads_are_reported_and_not_compared() {
+fn standby_that_cannot_be_read_fails_the_comparison() {
     let lab = Scenario::of("migrate-raft", ONE).lab();
     lab.world().standbys_redirect = true;
     in_virtual_time(async {
-        run_to_end(&lab, 1).await.unwrap();
+        let error = run_to_end(&lab, 1).await.unwrap_err();
+        assert!(error.contains("gives no snapshot"), "{error}");
     });
 }
 

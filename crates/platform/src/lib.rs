@@ -14,6 +14,7 @@ mod deployments;
 mod error;
 pub mod external;
 pub mod image;
+pub mod live_store;
 pub mod migration;
 mod network;
 pub mod next_start;

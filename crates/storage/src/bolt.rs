@@ -78,7 +78,7 @@ impl Store {
     }
 
     /// Reads a page with those that continue it.
-    fn page(&self, id: u64) -> Result<Vec<u8>> {
+    pub(super) fn page(&self, id: u64) -> Result<Vec<u8>> {
         let read = |pages: u64| {
             let damaged = || self.damaged("a page");
             let at = id.checked_mul(self.page_size).ok_or_else(damaged)?;
@@ -93,22 +93,27 @@ impl Store {
         };
         let first = read(1)?;
         // A page that was zeroed would count as one without elements.
-        if number(&first, 0, 8) != Some(id) {
+        if !has_id(&first, id) {
             return Err(self.damaged("a page"));
         }
-        match number(&first, 12, 4).unwrap_or_default() {
-            0 => Ok(first),
-            more => read(more + 1),
+        match count_pages(&first) {
+            1 => Ok(first),
+            all => read(all),
+        }
+    }
+
+    /// Returns the elements in and below a page.
+    pub(super) fn list_elements(&self, page: Vec<u8>) -> Elements<'_> {
+        Elements {
+            store: self,
+            pages: vec![(page, 0)],
+            last_key: Vec::new(),
         }
     }
 
     /// Returns the elements of a bucket; none if it does not exist.
     pub(super) fn bucket(&self, name: &[u8]) -> Result<Elements<'_>> {
-        let start = |page| Elements {
-            store: self,
-            pages: vec![(page, 0)],
-            last_key: Vec::new(),
-        };
+        let start = |page| self.list_elements(page);
         let mut buckets = start(self.page(self.root)?);
         while let Some(element) = buckets.next()? {
             if element.key == name && element.flags & BUCKET != 0 {
@@ -136,8 +141,7 @@ impl Store {
                 if !is_branch {
                     return parse_element(page, at).map(|it| it.key);
                 }
-                let field = |from| usize::try_from(number(page, at + from, 4)?).ok();
-                page.get(at + field(0)?..at + field(0)? + field(4)?)
+                parse_branch_key(page, at)
             };
             let count = usize::try_from(number(page, 10, 2).unwrap_or_default());
             // A branch leads to the last child that begins at the key or before it.
@@ -217,6 +221,66 @@ impl DigestSource for Elements<'_> {
     }
 }
 
+/// A page, as the one above it names it.
+pub(super) struct Child {
+    /// Its first key; empty for the root of a bucket.
+    pub(super) key: Vec<u8>,
+    pub(super) id: u64,
+    /// The offset of that id in the page above.
+    pub(super) offset: u64,
+}
+
+impl Child {
+    fn read(page: &[u8], key: &[u8], offset: usize) -> Option<Self> {
+        Some(Self {
+            key: key.to_vec(),
+            id: number(page, offset, 8)?,
+            offset: offset as u64,
+        })
+    }
+}
+
+pub(super) fn has_id(page: &[u8], id: u64) -> bool {
+    number(page, 0, 8) == Some(id)
+}
+
+pub(super) fn is_leaf(page: &[u8]) -> bool {
+    number(page, 8, 2) == Some(LEAF)
+}
+
+/// Returns the length of a page with those that continue it, in pages.
+pub(super) fn count_pages(page: &[u8]) -> u64 {
+    number(page, 12, 4).unwrap_or_default() + 1
+}
+
+/// Returns the offsets at which a page describes its elements.
+fn locate_elements(page: &[u8]) -> impl Iterator<Item = usize> + use<> {
+    let count = usize::try_from(number(page, 10, 2).unwrap_or_default());
+    (1..=count.unwrap_or_default()).map(|it| it * HEADER)
+}
+
+/// Lists the children of a branch; none of another page, or of a damaged one.
+pub(super) fn list_children(page: &[u8]) -> Vec<Child> {
+    let read = |at| Child::read(page, parse_branch_key(page, at)?, at + 8);
+    let children: Option<Vec<Child>> = locate_elements(page).map(read).collect();
+    let is_branch = number(page, 8, 2) == Some(BRANCH);
+    children.filter(|_| is_branch).unwrap_or_default()
+}
+
+/// Finds the root of a bucket in the leaf that names it.
+pub(super) fn locate_root(page: &[u8], bucket: &[u8]) -> Option<Child> {
+    let is_named = |at: &usize| parse_element(page, *at).is_some_and(|it| it.key == bucket);
+    let at = locate_elements(page).find(is_named)?;
+    let key = at + usize::try_from(number(page, at + 4, 4)?).ok()?;
+    Child::read(page, &[], key + bucket.len())
+}
+
+/// Returns the key of a branch whose description is at this offset.
+fn parse_branch_key(page: &[u8], at: usize) -> Option<&[u8]> {
+    let field = |from| usize::try_from(number(page, at + from, 4)?).ok();
+    page.get(at + field(0)?..at + field(0)? + field(4)?)
+}
+
 /// Returns the element of a leaf whose description is at this offset.
 fn parse_element(page: &[u8], at: usize) -> Option<Element<'_>> {
     let field = |index: usize| usize::try_from(number(page, at + 4 * index, 4)?).ok();
@@ -243,7 +307,7 @@ pub(super) fn checksum(bytes: &[u8]) -> u64 {
 }
 
 /// Reads a little-endian number of up to 8 bytes.
-fn number(bytes: &[u8], at: usize, length: usize) -> Option<u64> {
+pub(super) fn number(bytes: &[u8], at: usize, length: usize) -> Option<u64> {
     let bytes = bytes.get(at..at.checked_add(length)?)?;
     let mut word = [0; 8];
     word[..length].copy_from_slice(bytes);

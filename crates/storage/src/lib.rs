@@ -8,6 +8,7 @@
 //! - [`shamir`]: combines and splits these shares
 //! - [`convert`]: data directory to snapshot, and snapshot to snapshot
 //! - [`raft_store`]: the store of a stopped Raft server to snapshot
+//! - [`live_store`]: the entries of a running one
 //! - `replay`: the same with the writes that only its log has
 //! - `store_writer`: snapshot to such a store
 //! - [`parity`]: compares the converted source with a snapshot of the new cluster
@@ -29,6 +30,7 @@ mod external_sort;
 pub mod input;
 pub mod key;
 mod key_index;
+pub mod live_store;
 pub mod parity;
 mod raft_log;
 pub mod raft_store;

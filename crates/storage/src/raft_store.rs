@@ -52,7 +52,7 @@ pub fn save_store(store: &Path, out: &Path) -> Result<Option<SavedStore>> {
     save_entries(&Store::open(store)?, out)
 }
 
-fn save_entries(store: &Store, out: &Path) -> Result<Option<SavedStore>> {
+pub(super) fn save_entries(store: &Store, out: &Path) -> Result<Option<SavedStore>> {
     let (applied, peers) = read_position(store)?;
     save_edited(store, &EntryEdits::new(), applied.index, &peers, out)
 }

@@ -128,31 +128,26 @@ impl Action for CompareEntries {
         let by_mount = count_changes(ctx, &of_leader, &configuration)
             .await?
             .by_mount;
-        let (mut by_index, reference) = (Vec::new(), LeaderStore::new(node, &of_leader));
+        let reference = LeaderStore::new(node, &of_leader);
         for (member, store) in of_followers {
-            let Some(store) = store else {
-                by_index.push(member);
-                continue;
-            };
             let follower = ctx.node(&member)?;
             let next = format!(
                 "{SOURCE_IS_SAFE}. Compare again (`baoctl resume`), or roll back: see \
                  `baoctl docs roll-back`"
             );
             let follower = (follower.as_ref(), &store);
-            let checked =
-                check_replication(ctx, &reference, follower, token, &next, &armed).await?;
-            if checked.is_none() {
-                by_index.push(member);
-                continue;
-            }
+            check_replication(ctx, &reference, follower, token, &next, &armed).await?;
             let counts = compare_voter(ctx, &member, &store, &configuration).await?;
             by_voter.insert(member, counts);
         }
         restart_for_reads(ctx, &old, &armed).await?;
         Box::pin(cure_services(ctx, &old, &armed)).await?;
         let compared = evidence(&EntryComparison { by_voter, entries });
-        Ok(compared.with(&LaterChanges { by_mount, by_index }).into())
+        let changes = LaterChanges {
+            by_mount,
+            ..LaterChanges::default()
+        };
+        Ok(compared.with(&changes).into())
     }
 }
 
@@ -193,7 +188,7 @@ async fn read_followers(
     followers: Vec<String>,
     keys: &Keys,
     armed: &Armed,
-) -> Result<Vec<(String, Option<StoreDigests>)>> {
+) -> Result<Vec<(String, StoreDigests)>> {
     let (ctx, mut stores) = (without_meter(ctx), Vec::new());
     for member in followers {
         let store = read_follower(&ctx, leader, &member, keys, armed);
@@ -203,18 +198,17 @@ async fn read_followers(
     Ok(stores)
 }
 
-/// Takes the snapshot of a follower, or copies its store; `None` if it allows neither.
+/// Takes the snapshot of a follower, or else reads its store.
 async fn read_follower(
     ctx: &Context,
     leader: &dyn Node,
     member: &str,
     keys: &Keys,
     armed: &Armed,
-) -> Result<Option<StoreDigests>> {
+) -> Result<StoreDigests> {
     let node = ctx.node(member)?;
     let read = async || StoreDigests::read_follower(ctx, leader, node.as_ref(), &keys.token).await;
-    let store = read().await?;
-    if store.is_some() {
+    if let Some(store) = read().await? {
         return Ok(store);
     }
     if !ctx.has_standby_reads(member).await? {
@@ -227,7 +221,7 @@ async fn read_follower(
     // It follows the log before it has set up its mounts, and redirects until then.
     for _ in 0..STANDBY_TRIES {
         if let Some(store) = read().await? {
-            return Ok(Some(store));
+            return Ok(store);
         }
         tokio::time::sleep(Duration::from_secs(1)).await;
     }

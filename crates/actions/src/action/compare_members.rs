@@ -44,26 +44,13 @@ impl Action for CompareMembers {
         let (node, cluster) = (ctx.node(&first)?, ctx.connect_joined_cluster()?);
         advance_index(&cluster, &token, &armed).await?;
         let before = StoreDigests::read(ctx, &cluster, &token).await?;
-        let mut own = StoreDigests::read_follower(ctx, &cluster, node.as_ref(), &token).await?;
-        if own.is_none() {
-            own = StoreDigests::copy(ctx, &first).await?;
-        }
-        let mut counts = None;
-        if let Some(own) = &own {
-            let next = "The cluster is not affected: roll this member back and let it join again";
-            let (leader, follower) = (LeaderStore::new(&cluster, &before), (node.as_ref(), own));
-            counts = check_replication(ctx, &leader, follower, &token, next, &armed).await?;
-        }
-        let Some(counts) = counts else {
-            let summary = format!(
-                "{first} has applied the cluster's Raft index; as a standby it gives no snapshot"
-            );
-            let changes = LaterChanges {
-                by_index: vec![first],
-                ..LaterChanges::default()
-            };
-            return Ok(Evidence::new(summary).with(&changes).into());
+        let own = match StoreDigests::read_follower(ctx, &cluster, node.as_ref(), &token).await? {
+            Some(own) => own,
+            None => StoreDigests::copy(ctx, &first).await?,
         };
+        let next = "The cluster is not affected: roll this member back and let it join again";
+        let (leader, follower) = (LeaderStore::new(&cluster, &before), (node.as_ref(), &own));
+        let counts = check_replication(ctx, &leader, follower, &token, next, &armed).await?;
         let entries = counts.identical + counts.written;
         let by_voter = BTreeMap::from([(first, counts)]);
         Ok(evidence(&EntryComparison { by_voter, entries }).into())

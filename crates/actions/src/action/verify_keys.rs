@@ -60,13 +60,7 @@ impl<'a> Verification<'a> {
             .iter()
             .zip(read_members(ctx, &members, &it.keys).await)
         {
-            match it.verify_member(member, file).await {
-                // Its store could not be copied either.
-                Err(Error::Node(baoctl_bao::Error::Redirected { .. })) => {
-                    it.untested.push(format!("{member} gives no snapshot"));
-                }
-                verified => verified?,
-            }
+            it.verify_member(member, file).await?;
         }
         if has_new_shares(ctx) && has_remote_voters(ctx) {
             it.add_task(

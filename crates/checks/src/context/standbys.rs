@@ -25,7 +25,26 @@ impl Context {
         Ok(!predates_standby_reads(&version) && !is_off)
     }
 
-    /// Saves the store of a running member as a snapshot without sealed checksums.
+    /// Saves the entries of a running member for a check or a comparison, however busy it is.
+    ///
+    /// The file has the form of a snapshot. Its entries may be of different moments, so it is no backup.
+    pub async fn save_live_entries(&self, member: &str, to: &Path) -> Result<()> {
+        let Some(repairs) = self.platform.repairs() else {
+            return self.save_running_store(member, to).await;
+        };
+        self.meter.waiting(&format!("the store of {member}"));
+        match repairs
+            .save_live_entries(member, to, self.meter.as_ref())
+            .await
+        {
+            Err(error) if !error.is_transient() => {
+                bail!("cannot read the store of {member}: {error}")
+            }
+            saved => Ok(saved?),
+        }
+    }
+
+    /// Saves one state of a running member's store as a snapshot without sealed checksums.
     pub async fn save_running_store(&self, member: &str, to: &Path) -> Result<()> {
         self.copy_store(member, to, "as a standby").await
     }

@@ -1,6 +1,6 @@
 //! The Raft files and the backups of this machine's server, and the return of its configuration to Raft.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use async_trait::async_trait;
 
@@ -10,12 +10,21 @@ use super::timer::find_newest_snapshot;
 use crate::local::Machine;
 use baoctl_core::files;
 use baoctl_core::journal::Armed;
+use baoctl_core::model::Meter;
 use baoctl_platform::{RaftFiles, Repairs, Result, ReturnToRaft, refused};
 
 #[async_trait]
 impl Repairs for HostPlatform {
     fn locate_raft_files(&self, member: &str) -> Option<RaftFiles> {
         Some(RaftFiles::in_directory(&self.files(member).ok()?.data()))
+    }
+
+    async fn fetch_raft_files(&self, member: &str, _: &Path, _: &dyn Meter) -> Result<RaftFiles> {
+        let directory = match self.locate_other_store(member).await {
+            Some(directory) => directory,
+            None => self.files(member)?.data(),
+        };
+        Ok(RaftFiles::in_directory(&directory))
     }
 
     fn locate_scheduled_snapshot(&self) -> Option<PathBuf> {

@@ -22,4 +22,4 @@ pub use meta::{Meta, Server};
 pub use reader::SnapshotReader;
 pub(crate) use state::entry_length;
 pub use writer::Written;
-pub(crate) use writer::{pack, write};
+pub(crate) use writer::{Put, pack, write};

@@ -11,7 +11,7 @@ use std::time::SystemTime;
 use crate::action::prelude::*;
 use crate::action::support::cluster::ELECTION_LIMIT;
 use crate::action::support::keys::current_keys;
-use crate::action::support::opening::{is_closed_to, save_member};
+use crate::action::support::opening::{is_closed_to, read_file};
 use crate::action::support::return_point::RETURN_POINT;
 use crate::action::support::rotation::find_new_shares;
 use crate::action::support::run_files::BACKUP_SNAPSHOT;
@@ -67,7 +67,14 @@ async fn save_opened(ctx: &Context) -> Result<(SnapshotFile, Keys)> {
             .map_or(keys.shares, |it| it.shares);
     }
     let member = ctx.find_leader_or_first().await?;
-    let file = save_member(ctx, &member, &keys).await?;
+    let path = ctx.file(CLUSTER_SNAPSHOT);
+    if ctx.is_offline() {
+        ctx.save_running_store(&member, &path).await?;
+    } else {
+        let node = ctx.node(&member)?;
+        ctx.save_cluster(node.as_ref(), &keys.token, &path).await?;
+    }
+    let file = read_file(ctx, path).await?;
     ensure!(
         file.has_auto_seal() || !keys.shares.is_empty() && !is_closed_to(&file, &keys),
         "the shares at hand do not open the snapshot of {member}"

@@ -154,7 +154,7 @@ async fn read_files(
 /// Examines the store of an unsealed member.
 async fn examine_running(ctx: &Context, member: &str) -> Result<Option<String>> {
     let (file, keys) = (ctx.file(CLUSTER_SNAPSHOT), ctx.find_source_keys().await?);
-    ctx.save_running_store(member, &file).await?;
+    ctx.save_live_entries(member, &file).await?;
     // New shares reach it with the other writes.
     let store = read_file(ctx, file.clone()).await?;
     if !is_closed_to(&store, &keys)

@@ -17,7 +17,7 @@ pub async fn read_file(ctx: &Context, path: PathBuf) -> Result<SnapshotFile> {
 
 /// Saves a snapshot of a member as [`CLUSTER_SNAPSHOT`], and reads it. The caller removes the file.
 ///
-/// Of a standby that never gives one it copies the store. If that fails too, the error is the redirect.
+/// Of a standby that gives none it reads the store, so the file is for tests, and no backup.
 pub async fn save_member(ctx: &Context, member: &str, keys: &Keys) -> Result<SnapshotFile> {
     save_member_as(ctx, member, keys, CLUSTER_SNAPSHOT).await
 }
@@ -34,19 +34,10 @@ async fn save_member_as(
         return read_file(ctx, path).await;
     }
     ctx.meter.waiting(&format!("the snapshot of {member}"));
-    if let Err(error) = node
-        .save_snapshot(&keys.token, &path, ctx.meter.as_ref())
-        .await
-    {
-        if !matches!(error, baoctl_bao::Error::Redirected { .. })
-            || ctx.has_standby_reads(member).await?
-        {
-            return Err(error.into());
-        }
-        if let Err(why) = ctx.save_running_store(member, &path).await {
-            ctx.note(Level::Warn, why.to_string());
-            return Err(error.into());
-        }
+    let saved = node.save_snapshot(&keys.token, &path, ctx.meter.as_ref());
+    match saved.await {
+        Err(baoctl_bao::Error::Redirected { .. }) => ctx.save_live_entries(member, &path).await?,
+        saved => drop(saved?),
     }
     read_file(ctx, path).await
 }

@@ -52,19 +52,11 @@ impl StoreDigests {
         Self::list(ctx, origin, false).await
     }
 
-    /// Copies the store of a standby that gives no snapshot; `None` with a warning if that fails.
-    pub async fn copy(ctx: &Context, member: &str) -> Result<Option<Self>> {
+    /// Reads the store of a standby that gives no snapshot.
+    pub async fn copy(ctx: &Context, member: &str) -> Result<Self> {
         let origin = ctx.file(CLUSTER_SNAPSHOT);
-        match ctx.save_running_store(member, &origin).await {
-            Err(error) if !error.is_transient() => {
-                let why =
-                    "It has applied the leader's Raft index, but baoctl cannot compare its entries";
-                ctx.note(Level::Warn, format!("{error}. {why}"));
-                return Ok(None);
-            }
-            saved => saved?,
-        }
-        Self::list(ctx, origin, true).await.map(Some)
+        ctx.save_live_entries(member, &origin).await?;
+        Self::list(ctx, origin, true).await
     }
 
     async fn list(ctx: &Context, origin: PathBuf, is_copied: bool) -> Result<Self> {
@@ -105,20 +97,19 @@ impl StoreDigests {
         }
     }
 
-    /// Reads the member again, and lists what has changed. `None` if its store cannot be copied.
+    /// Reads the member again, and lists what has changed.
     async fn list_changed_keys(
         &self,
         ctx: &Context,
         node: &dyn Node,
         token: &SecretString,
-    ) -> Result<Option<BTreeSet<String>>> {
+    ) -> Result<BTreeSet<String>> {
         let now = if self.is_copied {
             Self::copy(ctx, node.name()).await?
         } else {
-            Some(Self::read_through(ctx, node, token, CLUSTER_SNAPSHOT).await?)
+            Self::read_through(ctx, node, token, CLUSTER_SNAPSHOT).await?
         };
-        let Some(now) = now else { return Ok(None) };
-        Ok(Some(compare(self, &now).await?.0))
+        Ok(compare(self, &now).await?.0)
     }
 
     /// Saves the list as a file, and returns the number of its entries.
@@ -146,7 +137,7 @@ pub struct LeaderStore<'a> {
     node: &'a dyn Node,
     digests: &'a StoreDigests,
     /// The keys that have changed since, once a follower differs.
-    changed: OnceCell<Option<BTreeSet<String>>>,
+    changed: OnceCell<BTreeSet<String>>,
 }
 
 impl<'a> LeaderStore<'a> {
@@ -163,7 +154,7 @@ impl<'a> LeaderStore<'a> {
 /// Refuses a follower that lacks an entry of its leader, has another value, or has one more.
 ///
 /// `next` ends the message. Counts the entries that were `identical` in the two snapshots, and
-/// those `written` between them. `None` if the follower's store cannot be copied again.
+/// those `written` between them.
 pub async fn check_replication(
     ctx: &Context,
     of_leader: &LeaderStore<'_>,
@@ -171,7 +162,7 @@ pub async fn check_replication(
     token: &SecretString,
     next: &str,
     armed: &Armed,
-) -> Result<Option<ParityCounts>> {
+) -> Result<ParityCounts> {
     let leader = of_leader.node;
     let (mut differing, identical) = compare(of_leader.digests, of_follower).await?;
     let written = differing.len() as u64;
@@ -187,9 +178,7 @@ pub async fn check_replication(
             await_applied_index(ctx, node, index).await?;
             before.list_changed_keys(ctx, node, token).await
         };
-        let Some(changed) = changed.get_or_try_init(read_again).await? else {
-            return Ok(None);
-        };
+        let changed = changed.get_or_try_init(read_again).await?;
         differing.retain(|key| !changed.contains(key));
     }
     let names: Vec<&str> = differing.iter().take(NAMED).map(String::as_str).collect();
@@ -201,11 +190,11 @@ pub async fn check_replication(
         differing.len(),
         names.join(", ")
     );
-    Ok(Some(ParityCounts {
+    Ok(ParityCounts {
         identical,
         written,
         ..ParityCounts::default()
-    }))
+    })
 }
 
 /// Returns the keys whose values differ, and the number of equal ones.
