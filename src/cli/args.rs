@@ -99,8 +99,8 @@ pub struct RunbookArgs {
     /// Move or restore the data although the release declares no audit device, and the source has some
     #[arg(long)]
     lose_audit: bool,
-    /// Continue although this check fails. Its message says what you must then do yourself
-    #[arg(long, value_name = "CHECK", value_delimiter = ',', value_parser = baoctl_checks::check::RISKS, hide_possible_values = true)]
+    /// Continue although this check finds a risk, or cannot be made. Its message says what you must then do yourself
+    #[arg(long, value_name = "CHECK", value_delimiter = ',')]
     accept: Vec<String>,
 }
 

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 pub(super) use self::schedule::resume_schedule;
+use super::accept::{AcceptArgs, require_verified};
 use super::args::{OutputArgs, RepositoryArgs};
 use super::keys::KeysArgs;
 use super::target::TargetArgs;
@@ -23,7 +24,7 @@ use baoctl_checks::context::{self, Context, DataOrigin, Keys, KnownBackup, block
 use baoctl_core::event::{Event, Level};
 use baoctl_core::files::{self, SNAPSHOT_TIME, file_error};
 use baoctl_core::journal::Armed;
-use baoctl_core::model::{CheckStatus, Mode, SilentMeter, StorageKind, quote};
+use baoctl_core::model::{Mode, SilentMeter, StorageKind, quote};
 use baoctl_platform::{Schedule, retention};
 
 const STAGING: &str = ".baoctl-backup.part";
@@ -32,7 +33,7 @@ const DRY_RUN: &str = "dry run: nothing was changed";
 /// Save and verify a snapshot of a cluster on Raft, now or on a schedule
 ///
 /// It decrypts every entry with your unseal shares, or with auto-unseal by a scratch server. Then it
-/// removes its own older snapshots of this cluster. With --schedule a CronJob or a systemd timer saves them, without baoctl. Repeat the
+/// removes its own older snapshots of this cluster. A snapshot that cannot be verified is saved too, with exit code 5. With --schedule a CronJob or a systemd timer saves them, without baoctl. Repeat the
 /// command to change a schedule; `--schedule off` removes it.
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("repo", |it| it.requires("schedule").help("Checkout of the Git repository that gets the schedule, on a new branch")))]
@@ -72,6 +73,8 @@ pub struct Args {
     /// Set up or remove the schedule without a question
     #[arg(short, long)]
     yes: bool,
+    #[command(flatten)]
+    accept: AcceptArgs,
     #[command(flatten)]
     target: TargetArgs,
     #[command(flatten)]
@@ -260,15 +263,15 @@ impl BackupSource<'_> {
             .then(|| lock_run_dir(self.target).ok())
             .flatten();
         let armed = lock.as_ref().map(|_| Armed::for_backup());
-        let status = verify_backup(
+        let tested = verify_backup(
             ctx,
             part.clone(),
             (member, &self.version),
             &self.keys,
             armed.as_ref(),
         );
-        let status = status.await.map_err(describe_error)?;
-        let is_verified = status == CheckStatus::Pass;
+        let tested = tested.await.map_err(describe_error)?;
+        let is_verified = tested.is_verified();
         // A rehearsal on a copy has the id of the real cluster.
         let is_copy = self.target.local.as_ref().is_some_and(|it| it.has_copy());
         let kind = match (is_copy, is_verified) {
@@ -280,15 +283,11 @@ impl BackupSource<'_> {
         let prefix = format!("{kind}-{}", self.id);
         let time = jiff::Timestamp::now().strftime(SNAPSHOT_TIME);
         // It counts for no --keep, and `*.snap` does not find it.
-        let end = if status == CheckStatus::Fail {
-            ".failed"
-        } else {
-            ""
-        };
+        let end = if tested.has_failed { ".failed" } else { "" };
         let path = directory.join(format!("{prefix}{time}{end}"));
         files::rename(&part, &path)?;
         let file = path.to_string_lossy();
-        if status == CheckStatus::Fail {
+        if tested.has_failed {
             let why = format!("{file} failed its test, so no older snapshot was removed");
             return Exit::Failed.refuse(why, (self.health.command)("check"));
         }
@@ -313,6 +312,7 @@ impl BackupSource<'_> {
         }
         let text = format!("saved {file}; older snapshots removed: {}", removed.len());
         let result = json!({"file": file, "verified": is_verified, "removed": removed});
-        Ok(args.finish(&text, result))
+        args.finish(&text, result);
+        require_verified(&tested.unpassed, &args.accept.list())
     }
 }

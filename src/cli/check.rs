@@ -1,31 +1,33 @@
 //! `baoctl check`.
 
-use std::fs::File;
+mod health;
+mod preflight;
+
 use std::sync::Arc;
 
+use self::health::check_health;
+use self::preflight::check_before_run;
 use super::args::{OutputArgs, RepositoryArgs, RunbookArgs, SnapshotArgs, add_cluster_id};
 use super::keys::KeysArgs;
 use super::offline::{OfflineWork, find_work};
-use super::reads::{choose_reads, keep_reads};
+use super::reads::choose_reads;
 use super::target::TargetArgs;
 use crate::session::{
-    Chain, ChainRun, CommandError, Exit, OpenTarget, Result, RunSession, blocks_new_run,
-    check_journal_is_not_lost, check_no_outage, load_runbook_of, lock_run_dir,
+    Chain, CommandError, Exit, OpenTarget, Result, RunSession, blocks_new_run,
+    check_journal_is_not_lost, check_no_outage, load_runbook_of,
 };
-use baoctl_actions::action::{check_next_start, check_sealed_entries};
 use baoctl_actions::operation::RunKind;
 use baoctl_actions::runbook::Loaded;
-use baoctl_checks::check::{AddressTest, HealthCheck};
-use baoctl_checks::context::{Context, DataOrigin, RunInputs};
+use baoctl_checks::check::AddressTest;
+use baoctl_checks::context::{Context, RunInputs};
 use baoctl_checks::{check, context};
-use baoctl_core::event::{Event, Fanout, Level};
-use baoctl_core::journal::Armed;
-use baoctl_core::model::{CheckStatus, Finding, Mode};
+use baoctl_core::event::{Fanout, Level};
+use baoctl_core::model::{Finding, Mode, Verdict};
 use baoctl_engine::StepRange;
 
 /// Run the preflight checks, or check the health of a cluster on Raft
 ///
-/// It changes no server and no data. For a cluster on Raft, the first line says whether clients are served. It is healthy if no check fails and each entry decrypts, which takes a token and the shares, or with auto-unseal a scratch server. With --runbook it gets the checks of that runbook instead.
+/// It changes no server and no data. For a cluster on Raft, the first line says whether clients are served. It is healthy if each check was made, none fails and each entry decrypts, which takes a token and the shares, or with auto-unseal a scratch server. With --runbook it gets the checks of that runbook instead.
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("repo", |it| it.help("Checkout of the Git repository that Flux or Argo CD reads, to compare it with the release")))]
 #[command(after_help = "\
@@ -112,6 +114,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     };
     let options = args.keys.add_to(inputs.into(), &target).await?;
     let mut session = RunSession::new(target, runbook.clone(), Mode::DryRun, options);
+    session.options.inputs = args.runbook.add_to(session.options.inputs);
     session.replace_refused_token().await;
     let mut unshown = session.create_context(Arc::new(Fanout::default()));
     unshown.inputs.history.clone_from(&history);
@@ -132,7 +135,6 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         ))
         .await;
     }
-    session.options.inputs = args.runbook.add_to(session.options.inputs);
     let wanted = args.runbook.describe_cluster(&runbook);
     Box::pin(choose_reads(
         &session.target,
@@ -146,148 +148,15 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     session.runbook = chosen.await?;
     let output = args.output.open();
     let ctx = session.create_context(output.observer());
-    ctx.observe_auto_seal().await;
-    if let Some(origin) = ctx.find_token_origin().await {
-        ctx.note(Level::Info, format!("uses the token of {origin}"));
-    }
-    let plan = crate::plan::of_runbook(&session.runbook.runbook);
-    let failed = |error| describe_error(&session.target, error);
-    let (mut checked, _) = check::run_preflight(&ctx).await.map_err(failed)?;
-    for action in plan.steps.iter().flat_map(|step| &step.actions) {
-        if let Some(why) = action.inner.lacks(&ctx).await.map_err(failed)? {
-            check::fail_requirement(&ctx, why, &mut checked);
-        }
-    }
-    // Before a restore or a rescue no server has clients.
-    let source = ctx.of_source();
-    if ctx.inputs.snapshot.is_none() && !source.running().await.is_ok_and(|it| it.is_empty()) {
-        checked
-            .findings
-            .extend(check_addresses(&source, &chain, AddressTest::Preflight).await);
-    }
-    let (level, message, exit) = judge(&checked.findings);
-    if exit == Exit::Done && plan.has("trial-restore") {
-        let untried = "checks start no server: the run tries the new one before the outage, \
-                       and `--until test-keys` stops after that";
-        ctx.note(Level::Info, untried);
-    }
-    ctx.note(level, message);
-    Ok(exit)
+    Box::pin(check_before_run(&session, &chain, ctx, names_run)).await
 }
 
-/// Checks a cluster on Raft, and ends with the commands that apply to it.
-async fn check_health(
-    flags: &TargetArgs,
-    (first, chain): (&OpenTarget, &Chain),
-    ctx: Context,
-    skips_entries: bool,
-) -> Result<Exit> {
-    let failed = |error| describe_error(first, error);
-    let replicas = first.count_members(chain).await.map_err(failed)?.max(1);
-    let opened = flags.open_with(true, blocks_new_run, Some(replicas));
-    let (target, chain) = opened.await?;
-    keep_reads(&target, &chain).await;
-    let ctx = &Context {
-        platform: target.platform.clone(),
-        replicas,
-        kinds: Vec::new(),
-        planned_origin: DataOrigin::Cluster,
-        ..ctx
-    };
-    let health = HealthCheck {
-        ctx,
-        command: &|it| target.command(it),
-    };
-    let mut report = health.run().await.map_err(failed)?;
-    let is_skipped = skips_entries && report.lacks_entries();
-    if report.lacks_entries() && !skips_entries {
-        let tested = Box::pin(check_entries(&health, (&target, &chain))).await;
-        report.findings.extend(tested.map_err(failed)?);
-        if report
-            .findings
-            .iter()
-            .any(|it| it.status == CheckStatus::Fail)
-        {
-            let repair = ("to repair it", target.command("repair"));
-            report.next = Vec::from_iter(report.has_damage().then_some(repair));
-        }
+/// Names the flag with which the command passes without the checks that it could not make.
+fn offer_accept(ctx: &Context, verdict: &Verdict) {
+    if let Some(flag) = verdict.find_missing_flag() {
+        let offer = format!("to pass without the checks that were not made, add {flag}");
+        ctx.note(Level::Info, offer);
     }
-    let unfinished = chain.find_unfinished();
-    if report.needs_trial() && !skips_entries {
-        // An unfinished run has changed the configuration itself.
-        let lock = lock_scratch_server(&target, &chain).filter(|_| unfinished.is_none());
-        let armed = lock.is_some().then(Armed::for_backup);
-        let tried = Box::pin(check_next_start(ctx, &report.unloaded, armed.as_ref())).await;
-        let finding = tried.map_err(failed)?;
-        ctx.observer.observe(&Event::Check(finding.clone()));
-        report.next.retain(|_| finding.status != CheckStatus::Fail);
-        report.findings.push(finding);
-    }
-    if report.is_served {
-        let tested = check_addresses(ctx, &chain, AddressTest::Health).await;
-        report.findings.extend(tested);
-    }
-    let is_undecided = report.is_undecided();
-    let (findings, next) = (&report.findings, &mut report.next);
-    let (level, counts, exit) = judge(findings);
-    if unfinished.is_some_and(ChainRun::is_spent_repair) && exit != Exit::Done && !next.is_empty() {
-        next.insert(
-            0,
-            (
-                "to end the unfinished repair, which keeps all stores",
-                target.command("rollback"),
-            ),
-        );
-    } else if let Some(run) = unfinished {
-        next.retain(|_| exit != Exit::Done && run.can_wait());
-        next.push(("for the unfinished run", target.command("status")));
-    } else if exit == Exit::Done && chain.list_uncleaned().any(ChainRun::has_finished) {
-        next.push(("when you need no rollback", target.command("cleanup --all")));
-    }
-    if chain.has_open_schedule() {
-        next.push((
-            "for the unfinished schedule of backups",
-            target.command("resume"),
-        ));
-    }
-    let verdict = match exit {
-        Exit::Done if is_skipped => "no check fails, but the entries were not checked",
-        Exit::Done => "the cluster is healthy",
-        _ if is_undecided => "could not check the cluster's health",
-        _ => "the cluster is not healthy",
-    };
-    ctx.note(level, format!("{verdict}: {counts}"));
-    for (why, command) in next {
-        ctx.note(Level::Info, format!("next, {why}: `{command}`"));
-    }
-    Ok(exit)
-}
-
-/// Tests the entries that no shares have opened: with auto-unseal, a scratch server gives their keys.
-async fn check_entries(
-    health: &HealthCheck<'_>,
-    (target, chain): (&OpenTarget, &Chain),
-) -> context::Result<Vec<Finding>> {
-    let ctx = health.ctx;
-    let why = if ctx.auto_seal().is_none() {
-        "they need today's unseal shares, and a snapshot"
-    } else if ctx.find_coming_seal().is_some() {
-        "a change of the seal is unfinished"
-    } else if let Some(_lock) = lock_scratch_server(target, chain) {
-        return check_sealed_entries(health, &Armed::for_backup()).await;
-    } else {
-        "a run may be using the scratch server"
-    };
-    let finding = HealthCheck::describe_untested_entries(&why);
-    ctx.observer.observe(&Event::Check(finding.clone()));
-    Ok(vec![finding])
-}
-
-/// Locks the target's only scratch server; `None` if a run may be using it.
-fn lock_scratch_server(target: &OpenTarget, chain: &Chain) -> Option<File> {
-    let newest = chain.runs.last();
-    let has_remote_run = newest.is_some_and(|it| it.newer_copy.is_some() && !it.has_ended());
-    (!has_remote_run).then(|| lock_run_dir(target).ok())?
 }
 
 /// Tests today's addresses, and until its cleanup those that the newest run has recorded.
@@ -304,13 +173,10 @@ fn describe_error(target: &OpenTarget, error: context::Error) -> CommandError {
     target.error(Exit::of_status(error.status()), error, &["status"])
 }
 
-fn judge(findings: &[Finding]) -> (Level, String, Exit) {
-    let is_failed = |finding: &&Finding| finding.status == CheckStatus::Fail;
-    match findings.iter().filter(is_failed).count() {
-        0 => (Level::Info, check::summarize(findings), Exit::Done),
-        failed => {
-            let message = format!("{failed} of {} checks failed", findings.len());
-            (Level::Warn, message, Exit::Preflight)
-        }
+const fn judge(verdict: &Verdict) -> (Level, Exit) {
+    if verdict.is_passed() {
+        (Level::Info, Exit::Done)
+    } else {
+        (Level::Warn, Exit::Preflight)
     }
 }

@@ -15,7 +15,7 @@ mod transfer;
 use clap::{ArgMatches, FromArgMatches};
 
 pub(super) use self::flags::list_arguments;
-use self::plan::{Call, CallKind, Decision, MachineState, Observed, plan_next};
+use self::plan::{Call, CallKind, Decision, MachineState, Observed, STATUS, plan_next};
 pub(super) use self::request::HostsRequest;
 use self::request::Verb;
 use self::ssh::{Machine, OwnProgram};
@@ -43,9 +43,13 @@ pub(super) async fn run(matches: ArgMatches, root: &clap::Command) -> Result<Exi
     if let Some(named) = request.flags.list_values("seal").first() {
         request.seal_stanza = read_seal(named)?.0.stanza;
     }
-    let mut keys = match matches.subcommand().filter(|_| request.verb != Verb::Show) {
-        Some((_, given)) => read_keys(given).await?,
-        None => None,
+    let mut keys = match matches.subcommand() {
+        Some((STATUS, given)) => {
+            let flags = KeysArgs::from_arg_matches(given).or_exit(Exit::Usage, &[])?;
+            flags.read_token().await?
+        }
+        Some((_, given)) if request.verb != Verb::Show => read_keys(given).await?,
+        _ => None,
     };
     request.refused = super::refused::find_on_machines(&request.machines);
     let caller = request.to_caller();
@@ -56,7 +60,7 @@ pub(super) async fn run(matches: ArgMatches, root: &clap::Command) -> Result<Exi
         .collect();
     let program = OwnProgram::read()?;
     let meet = |machine: &Machine| match machine.install(&program) {
-        Ok(true) => ask(&request, machine),
+        Ok(true) => ask(&request, machine, keys.as_ref()),
         Ok(false) => MachineState::Off(machine.describe_no_connection()),
         Err(error) => MachineState::Failed(error),
     };
@@ -73,7 +77,9 @@ pub(super) async fn run(matches: ArgMatches, root: &clap::Command) -> Result<Exi
     loop {
         let now = seen.len() - 1;
         match plan_next(&request, &seen) {
-            Decision::Ask(at) => seen[now].states[at] = ask(&request, &machines[at]),
+            Decision::Ask(at) => {
+                seen[now].states[at] = ask(&request, &machines[at], keys.as_ref());
+            }
             Decision::Call(call) => {
                 let (machine, state) = (&machines[call.machine], &seen[now].states[call.machine]);
                 let starts_restore =
@@ -93,7 +99,7 @@ pub(super) async fn run(matches: ArgMatches, root: &clap::Command) -> Result<Exi
                 let exit = make_call(&call, machine, keys.as_ref())?;
                 let may_end_restore =
                     starts_restore || call.kind == CallKind::Change && may_need_snapshot(state);
-                if may_end_restore && !may_need_snapshot(&ask(&request, machine)) {
+                if may_end_restore && !may_need_snapshot(&ask(&request, machine, None)) {
                     machine.remove_snapshot();
                 }
                 seen.push(seen[now].follow(&call, exit));
@@ -132,15 +138,16 @@ async fn read_keys(given: &ArgMatches) -> Result<Option<Keys>> {
     Ok(keys)
 }
 
-/// Asks a machine where it stands.
-fn ask(request: &HostsRequest<'_>, machine: &Machine) -> MachineState {
+/// Asks a machine where it stands. For a repair it also tries a request, with the token of the keys.
+fn ask(request: &HostsRequest<'_>, machine: &Machine, keys: Option<&Keys>) -> MachineState {
     let is_on_one = request.run.as_deref().and_then(Verb::of) == Some(Verb::RotateKeys);
     if request.verb == Verb::Show && !is_on_one {
         // The command itself is the question.
         return MachineState::Answers(Box::default());
     }
+    let keys = keys.filter(|it| request.verb == Verb::Repair && it.has_token());
     let read = machine
-        .read(&request.list_words_of_status(), None)
+        .read(&request.list_words_of_status(), keys)
         .and_then(|text| {
             serde_json::from_str::<Box<Status>>(&text).map_err(|error| {
                 let why = format!("{}: cannot read its status: {error}", machine.name());

@@ -122,6 +122,23 @@ impl KeysArgs {
         baoctl_core::model::spawn_blocking(move || flags.read_text(needs_share)).await?
     }
 
+    /// Reads the keys for a command that needs only their token, and asks for no share.
+    pub(super) async fn read_token(&self) -> Result<Option<Keys>> {
+        let mut keys = if self.ask_keys {
+            let token = Prompt::new().read_secret("token").await;
+            token.map(|token| Keys {
+                shares: Vec::new(),
+                token,
+            })
+        } else {
+            self.read(None).await?
+        };
+        if let Some((keys, token)) = keys.as_mut().zip(CliToken::find()) {
+            token.complete(keys);
+        }
+        Ok(keys.filter(Keys::has_token))
+    }
+
     /// Reads the shares of a seal that needs `threshold` of them. Asks for no token.
     pub(super) async fn read_shares(&self, threshold: u32) -> Result<Option<Keys>> {
         if !self.ask_keys {

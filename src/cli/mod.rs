@@ -1,5 +1,6 @@
 //! The command line: one file per command, and the flags that they share.
 
+mod accept;
 mod args;
 mod attach;
 mod backup;

@@ -15,14 +15,14 @@ const EXIT_CODES: [(&str, &str); 12] = [
     ("0", "done; for `snapshot diff`, no difference"),
     (
         "1",
-        "failed, or ended with a task because clients lack a mount, a write or an address; for `snapshot diff`, a difference",
+        "failed, or ended with a task because clients lack something or the result is not verified; for `snapshot diff`, a difference",
     ),
     ("2", "the command line or an input file is wrong"),
     ("3", "you declined, or a question got no answer"),
     ("4", "the server or the cluster did not authorise a call"),
     (
         "5",
-        "a check or a program of your runbook failed, or the command does not fit the state of the run; nothing was changed. For `land`, the commit has hazards, so do not merge it",
+        "a check failed or could not be made, a program of your runbook failed, or the command does not fit the state of the run; no server was changed. For `land`, the commit has hazards, so do not merge it",
     ),
     ("6", "another process executes this run"),
     (

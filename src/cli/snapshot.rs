@@ -3,6 +3,7 @@
 mod format;
 mod open;
 mod secrets;
+mod verify;
 
 use std::path::{Path, PathBuf};
 
@@ -16,11 +17,11 @@ use super::input::{open_current, open_input, print_notes, refuse_input};
 use crate::session::{CommandError, Exit, OrExit, Result};
 use crate::ui::{self, Progress};
 use baoctl_core::model::quote;
-use baoctl_storage::input::{Input, Preference};
+use baoctl_storage::input::{FoundSnapshot, Input, Preference};
 use baoctl_storage::snapshot::merge_digests;
 use baoctl_storage::{
     ConvertOptions, Diff, Digest, DigestList, DigestSource, ReadOptions, SnapshotDigests,
-    SnapshotReader, SourceState, data_dir,
+    SourceState, data_dir,
 };
 
 /// Inspect, verify, convert and compare Raft snapshots, and read their secrets
@@ -40,11 +41,7 @@ enum Command {
         #[arg(long)]
         json: bool,
     },
-    /// Verify checksums, sizes, order and end of a snapshot
-    Verify {
-        /// The snapshot
-        file: PathBuf,
-    },
+    Verify(verify::Args),
     /// Convert the data directory of a sealed or stopped server to a snapshot
     ///
     /// The unseal keys stay the same. Restore the result into one member, with `bao operator raft snapshot restore -force`.
@@ -82,7 +79,7 @@ enum Command {
 pub(super) fn run(args: &Args) -> Result<Exit> {
     match &args.command {
         Command::Inspect { file, json } => inspect(file, *json),
-        Command::Verify { file } => verify(file),
+        Command::Verify(args) => verify::run(args.clone()),
         Command::Convert {
             directory,
             out,
@@ -98,7 +95,7 @@ pub(super) fn run(args: &Args) -> Result<Exit> {
 }
 
 /// Opens a snapshot, and refuses a copy of a data directory.
-fn open_snapshot(file: &Path) -> Result<SnapshotReader<std::fs::File>> {
+fn open_snapshot(file: &Path) -> Result<FoundSnapshot> {
     let input = open_input(file, Preference::Store).map_err(|it| refuse_input(Exit::Failed, it))?;
     let Input::Snapshot(found) = input else {
         let name = quote(&file.display().to_string());
@@ -107,11 +104,11 @@ fn open_snapshot(file: &Path) -> Result<SnapshotReader<std::fs::File>> {
         );
         return Exit::Usage.refuse(why, format!("baoctl snapshot convert {name} --out FILE"));
     };
-    Ok(found.read()?)
+    Ok(found)
 }
 
 fn inspect(file: &Path, as_json: bool) -> Result<Exit> {
-    let snapshot = open_snapshot(file)?;
+    let snapshot = open_snapshot(file)?.read()?;
     let found = baoctl_storage::inspect(snapshot, &Progress::new("read the snapshot"))?;
     if as_json {
         ui::print_json(&json!({"version": 1, "inspection": found}));
@@ -152,18 +149,8 @@ fn inspect(file: &Path, as_json: bool) -> Result<Exit> {
     Ok(Exit::Done)
 }
 
-fn verify(file: &Path) -> Result<Exit> {
-    let snapshot = open_snapshot(file)?;
-    let entries = baoctl_storage::verify(snapshot, &Progress::new("verify the snapshot"))?.entries;
-    let file = file.display();
-    ui::print_line(&format!(
-        "{file}: complete, {entries} entries, all checksums match"
-    ));
-    Ok(Exit::Done)
-}
-
 fn read_graft(snapshot: &Path) -> Result<Vec<u8>> {
-    let found = baoctl_storage::read_raft_tls(open_snapshot(snapshot)?)?;
+    let found = baoctl_storage::read_raft_tls(open_snapshot(snapshot)?.read()?)?;
     let found =
         found.ok_or_else(|| format!("{} has no core/raft/tls to graft", snapshot.display()));
     found.or_exit(Exit::Usage, &["baoctl snapshot inspect FILE"])
@@ -197,7 +184,7 @@ fn convert(directory: &Path, out: &Path, graft: Option<&Path>) -> Result<Exit> {
             let name = quote(&directory.to_string_lossy());
             let why =
                 format!("{name} is a Raft snapshot already, and each command takes it as it is");
-            return Exit::Failed.refuse(why, format!("baoctl snapshot verify {name}"));
+            return Exit::Failed.refuse(why, format!("baoctl snapshot inspect {name}"));
         }
     };
     let (out, entries, archive) = (out.display(), made.entries, &made.archive);

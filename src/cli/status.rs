@@ -11,12 +11,13 @@ use crate::attach::find_open_question;
 use crate::session::{
     Chain, Exit, KEEP, MemberStatus, OpenTarget, Result, RunOptions, STOPPED, blocks_new_run,
     describe_cut_off, describe_max_outage, describe_service, find_leader_of_run, find_serving,
-    has_leader_elsewhere, observe_closed_services, observe_members,
+    has_leader_elsewhere, observe_closed_services, observe_members, try_requests,
 };
 use crate::ui;
 use baoctl_actions::action::STOP_OTHER_CLUSTER;
 use baoctl_actions::runbook::Loaded;
-use baoctl_checks::context::RunInputs;
+use baoctl_bao::CliToken;
+use baoctl_checks::context::{Context, RunInputs};
 use baoctl_checks::context::{
     Diagnosis, NO_FILE_STORAGE, SealedSource, Source, Survey, VolumeStores, check_facts, diagnose,
     is_set_back, lacks_file_storage,
@@ -29,7 +30,7 @@ use baoctl_platform::standbys::{drops_setting, forwards_reads};
 
 /// Show the migration's progress and each server's state
 ///
-/// The first line says whether clients are served. It also shows which process runs the migration, and changes nothing.
+/// The first line says whether clients are served, which takes a token: that of the keys, of the unseal Secret or of `bao login`. It also shows which process runs the migration, and changes nothing.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -42,7 +43,7 @@ pub struct Args {
     #[command(flatten)]
     target: TargetArgs,
     #[command(flatten)]
-    _keys: KeysArgs,
+    keys: KeysArgs,
     /// Print one JSON object
     #[arg(long)]
     json: bool,
@@ -67,7 +68,8 @@ struct Status {
     other_stores: Vec<FoundStore>,
     /// The survey of a cluster on Raft.
     survey: Option<Survey>,
-    is_served: bool,
+    /// `None` if no request has shown it.
+    is_served: Option<bool>,
     has_leader_elsewhere: bool,
     /// Says whether clients are served, and if not, why.
     verdict: String,
@@ -76,19 +78,19 @@ struct Status {
 }
 
 /// Surveys a cluster on Raft. `None` for another storage, and while a run moves the data.
-async fn survey_cluster(target: &OpenTarget, chain: &Chain) -> Option<Survey> {
-    let ctx = target.survey(chain, &RunOptions::default());
+async fn survey_cluster(ctx: &Context, target: &OpenTarget, chain: &Chain) -> Option<Survey> {
     let is_moving = chain
         .find_unfinished()
         .is_some_and(|it| it.replaces_data() && !it.can_wait());
     let is_on_raft = target.platform.release().await.ok()?.storage == StorageKind::Raft;
-    if is_moving || ctx.is_offline() || !is_on_raft && !is_set_back(&ctx).await.ok()? {
+    if is_moving || ctx.is_offline() || !is_on_raft && !is_set_back(ctx).await.ok()? {
         return None;
     }
-    let mut survey = Survey::observe(&ctx, None, MOMENT).await.ok()?;
+    let mut survey = Survey::observe(ctx, None, MOMENT).await.ok()?;
     survey
         .members
         .truncate(target.count_members(chain).await.ok()?.max(1) as usize);
+    survey.try_requests(ctx).await;
     Some(survey)
 }
 
@@ -113,21 +115,22 @@ async fn list_other_stores(
 
 /// Says who serves the data of a source, or of a run that moves it.
 async fn judge_source(
-    target: &OpenTarget,
+    (target, options): (&OpenTarget, &RunOptions),
     run: Option<&State>,
     members: &[MemberStatus],
     closed_services: &std::result::Result<Vec<String>, String>,
-) -> (bool, String) {
+) -> (Option<bool>, String) {
     if target.platform.is_offline() {
         return (
-            false,
+            None,
             "with --config, baoctl does not see whether the server runs".to_owned(),
         );
     }
-    let others = match &target.source {
+    let mut others = match &target.source {
         Some(source) => observe_members(source.as_ref()).await,
         None => Vec::new(),
     };
+    try_requests(&target.observe(options), &mut others).await;
     // A temporary cluster is active too.
     let moving = run.filter(|it| it.ended_at().is_none() && fact::<Source>(it).is_some());
     let moving = moving.filter(|it| !it.has_started_undo_of(STOP_OTHER_CLUSTER));
@@ -136,22 +139,19 @@ async fn judge_source(
         None => members.iter().find(|it| it.is_active()),
     };
     if let Some(verdict) = own.and_then(|it| describe_cut_off(it, closed_services)) {
-        return (false, verdict);
+        return (closed_services.is_ok().then_some(false), verdict);
     }
     let serving = own.or_else(|| find_serving(moving?, &others));
     match (serving, members.first()) {
         (Some(it), _) => {
             let storage = it.seal_status.as_ref().map_or("its", |it| &it.storage_type);
-            (
-                true,
-                format!(
-                    "clients are served by {}, from {storage} storage",
-                    it.member
-                ),
-            )
+            let (member, answer) = (&it.member, &it.answer);
+            let state = format!("{member} is active on {storage} storage");
+            let served = format!("clients are served by {member}, from {storage} storage");
+            (answer.is_served(), answer.describe(&state, served))
         }
         (None, Some(first)) if !moving.is_some_and(State::is_in_outage) => (
-            false,
+            Some(false),
             format!(
                 "clients are not served: {} {}",
                 first.member,
@@ -159,7 +159,7 @@ async fn judge_source(
             ),
         ),
         (None, _) => (
-            false,
+            Some(false),
             "clients are not served: the run's outage has not ended".to_owned(),
         ),
     }
@@ -181,34 +181,42 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     if let Some(why) = &journal_error {
         ui::print_note(&format!("warning: {why}"));
     }
+    let mut options = RunOptions {
+        keys: args.keys.read_token().await?,
+        cli_token: CliToken::find(),
+        ..RunOptions::default()
+    };
+    let remembered = state
+        .as_ref()
+        .and_then(|it| RunInputs::of_run(it).keys_file);
+    options.inputs.keys_file = remembered.filter(|it| it.is_file() && options.keys.is_none());
     let observe = async {
-        let platform = target.platform.as_ref();
-        let (members, closed_services) =
+        let (platform, ctx) = (target.platform.as_ref(), &target.survey(&chain, &options));
+        let (mut members, closed_services) =
             tokio::join!(observe_members(platform), observe_closed_services(platform));
         let first = members.first().filter(|it| it.process == STOPPED);
         let lacks_file_storage = match first {
             Some(first) => lacks_file_storage(platform, &first.member).await,
             None => false,
         };
-        let survey = Box::pin(survey_cluster(&target, &chain)).await;
+        let survey = Box::pin(survey_cluster(ctx, &target, &chain)).await;
         let situation = survey.as_ref().map(|it| diagnose(it, &[]));
         let has_leader_elsewhere = match &situation {
-            Some(it) => it.is_served && it.leader.is_none(),
-            None => {
-                has_leader_elsewhere(&target.survey(&chain, &RunOptions::default()), &members).await
-            }
+            Some(it) => it.has_leader && it.leader.is_none(),
+            None => has_leader_elsewhere(ctx, &members).await,
         };
-        let (is_served, verdict) = match situation {
-            Some(situation) => {
-                let leader = members
-                    .iter()
-                    .find(|it| situation.is_served && it.is_active());
-                match leader.and_then(|it| describe_cut_off(it, &closed_services)) {
-                    Some(verdict) => (false, verdict),
-                    None => (situation.is_served, situation.verdict),
-                }
+        let (is_served, verdict) = if let Some(situation) = situation {
+            let leader = members
+                .iter()
+                .find(|it| situation.has_leader && it.is_active());
+            match leader.and_then(|it| describe_cut_off(it, &closed_services)) {
+                Some(verdict) => (closed_services.is_ok().then_some(false), verdict),
+                None => (situation.is_served(), situation.verdict),
             }
-            None => judge_source(&target, state.as_ref(), &members, &closed_services).await,
+        } else {
+            try_requests(ctx, &mut members).await;
+            let source = (&target, &options);
+            judge_source(source, state.as_ref(), &members, &closed_services).await
         };
         let repair = chain.selected().and_then(|it| chain.find_repair_in(it));
         Status {
@@ -226,7 +234,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
             lacks_file_storage,
         }
     };
-    let status = show_long_work("ask each member", observe).await;
+    let status = show_long_work("ask each member", Box::pin(observe)).await;
     if args.json {
         print_json(&target, &status).await;
     } else {
@@ -542,6 +550,7 @@ mod tests {
             seal_status: None,
             role: "-".to_owned(),
             unseal_hint: None,
+            answer: baoctl_checks::context::ClientAnswer::NoToken,
         }
     }
 

@@ -12,6 +12,7 @@ use jiff::Timestamp;
 
 pub(crate) use leftovers::find_missed_writes;
 pub use leftovers::{describe_cleanup, describe_rollback};
+pub(crate) use summary::list_unverified;
 pub use summary::summarize;
 
 use baoctl_actions::runbook::{Loaded, Runbook};

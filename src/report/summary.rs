@@ -7,10 +7,12 @@ use super::leftovers::list_leftovers;
 use super::report_beside;
 use baoctl_checks::context::{
     Achievement, AutoSeal, Backup, EntryComparison, ExactCopy, KeysFingerprint, LaterChanges,
-    LeaderGap, OfflineRun, SealedCopy, Snapshot, SyncedClients, TestedAddresses, VerifiedKeys,
+    LeaderGap, OfflineRun, RunInputs, SealedCopy, Snapshot, SyncedClients, TestedAddresses,
+    VerifiedKeys,
 };
 use baoctl_core::event::{StepSummary, Summary};
 use baoctl_core::journal::State;
+use baoctl_core::model::Remark;
 use baoctl_engine::{ExecutionPlan, estimate_outage, fact};
 
 /// Lists the checksums of the copies of the data, and the fingerprint of the keys.
@@ -39,6 +41,17 @@ pub(super) fn list_checksums(state: &State) -> Vec<(String, String)> {
         add("fingerprint of the keys in this run", keys.fingerprint);
     }
     sums
+}
+
+/// Lists a task for each comparison that the step `verify` has left out, unless the operator has accepted that.
+pub(crate) fn list_unverified(plan: &ExecutionPlan, state: &State) -> Vec<Remark> {
+    let accepted = RunInputs::of_run(state).accepted;
+    let lacked_token = fact::<AutoSeal>(state).is_some_and(|it| it.lacks_token)
+        && fact::<OfflineRun>(state).is_none()
+        && AutoSeal::has_left_out_members(state, |kind| plan.has(kind));
+    let task = "verify the members with a token, which the run lacked: `baoctl check`";
+    let is_open = lacked_token && accepted.iter().all(|it| it != "keys-token");
+    Vec::from_iter(is_open.then(|| Remark::task(task)))
 }
 
 /// Summarizes a run from its journal, which covers every process of it.
@@ -106,7 +119,7 @@ pub fn summarize(
         outage_parts: state.outage_parts(),
         expected: estimate_outage(plan, state),
         steps: plan.steps.iter().map(step).collect(),
-        leftovers: list_leftovers(state, journal),
+        leftovers: [list_unverified(plan, state), list_leftovers(state, journal)].concat(),
         report: report_beside(journal).display().to_string(),
         journal: journal.display().to_string(),
         facts,

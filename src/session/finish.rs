@@ -11,7 +11,9 @@ use super::members::{
     observe_closed_services, observe_service,
 };
 use super::next_command::continue_command;
-use super::outcome::{choose_exit, find_is_served, find_outcome, is_fault, run_on_failure};
+use super::outcome::{
+    choose_exit, find_is_served, find_outcome, is_fault, run_on_failure, survey_service,
+};
 use super::rehearsal::finish_rehearsal;
 use super::signals::count_signals;
 use super::{
@@ -19,15 +21,18 @@ use super::{
 };
 use crate::attach::{self, FlagAnswers, Host};
 use crate::report::{
-    describe_cleanup, describe_mark, describe_rollback, find_missed_writes, summarize, write_report,
+    describe_cleanup, describe_mark, describe_rollback, find_missed_writes, list_unverified,
+    summarize, write_report,
 };
 use baoctl_actions::operation::{self, Service};
 use baoctl_actions::runbook::Loaded;
-use baoctl_checks::context::{Marker, Remedy, RestartFindings, TestedAddresses};
+use baoctl_checks::context::{
+    Marker, Remedy, RestartFindings, RunInputs, SyncedClients, TestedAddresses,
+};
 use baoctl_core::event::{AutoApprove, Banner, Event, Level, Observer, Operator};
 use baoctl_core::journal::State;
 use baoctl_core::model::{Failure, Mode};
-use baoctl_engine::{Engine, Error, RunOutcome, SharedJournal, lock_journal};
+use baoctl_engine::{Engine, Error, ExecutionPlan, RunOutcome, SharedJournal, lock_journal};
 
 impl RunSession {
     /// Carries out the command, shows its progress and returns the exit code.
@@ -196,14 +201,13 @@ impl RunSession {
                     }
                     _ => BTreeMap::new(),
                 };
-                let has_failed = self.read_state(has_harmed_clients);
-                if has_failed {
-                    let why = "the run has ended, but clients lack a mount, a write or an address";
+                let failure = self.read_state(|state| find_flaw(engine.plan, state));
+                if let Some(why) = failure {
                     run_on_failure(engine, why, None).await;
                 }
                 let summarize = |state: &State| summarize(engine.plan, state, path, facts);
                 self.read_state(|state| show(&Event::Summary(summarize(state))));
-                if has_failed {
+                if failure.is_some() {
                     return Ok(Exit::Failed);
                 }
             }
@@ -257,7 +261,10 @@ impl RunSession {
                     );
                 }
                 // A rehearsal has no clients.
-                if self.mode == Mode::Live && self.read_state(State::is_in_outage) {
+                if self.mode == Mode::Live
+                    && (self.read_state(State::is_in_outage)
+                        || self.survey_service(engine).await == Some(false))
+                {
                     let message = format!(
                         "clients are down: the run stopped after step `{step}` (--until). Next: `{resume}`. Until \
                          then --max-outage has no effect"
@@ -291,7 +298,10 @@ impl RunSession {
             reach = (closed, follows);
         }
         let state = self.state().unwrap_or_default();
-        let is_served = find_is_served(&plan, &state, &members, (&reach.0, reach.1));
+        let is_served = match find_is_served(&plan, &state, &members, (&reach.0, reach.1)) {
+            None => self.survey_service(engine).await,
+            known => known,
+        };
         let outcome = find_outcome(&plan, &state, is_served);
         if exit == Exit::Failed {
             exit = choose_exit(&self.command, error, outcome);
@@ -328,7 +338,12 @@ impl RunSession {
     /// Asks the members who serves clients.
     async fn observe_service(&self, engine: &Engine<'_>) -> Vec<MemberStatus> {
         let (plan, state) = (self.plan_of_run(engine), self.state().unwrap_or_default());
-        observe_service(&plan, &state, engine.ctx.platform.as_ref()).await
+        Box::pin(observe_service(&plan, &state, &engine.observing_context())).await
+    }
+
+    async fn survey_service(&self, engine: &Engine<'_>) -> Option<bool> {
+        let (plan, ctx) = (self.plan_of_run(engine), engine.observing_context());
+        Box::pin(survey_service(&plan, &ctx)).await
     }
 }
 
@@ -376,11 +391,22 @@ pub fn describe_max_outage(state: &State) -> Option<String> {
     }
 }
 
-/// True if clients lack something after a run that has ended. Its summary has a task for that.
-fn has_harmed_clients(state: &State) -> bool {
-    baoctl_engine::fact::<RestartFindings>(state).is_some_and(|it| it.has_lost_mounts)
+/// Says why a run that has ended is no success. Its summary has a task for that.
+fn find_flaw(plan: &ExecutionPlan, state: &State) -> Option<&'static str> {
+    let accepted = RunInputs::of_run(state).accepted;
+    let is_open = |check: &str| accepted.iter().all(|it| it != check);
+    let clients = baoctl_engine::fact::<SyncedClients>(state);
+    if baoctl_engine::fact::<RestartFindings>(state).is_some_and(|it| it.has_lost_mounts)
         || find_missed_writes(state).is_some()
         || has_failed_address(state)
+    {
+        Some("the run has ended, but clients lack a mount, a write or an address")
+    } else if clients.is_some_and(|it| !it.problems.is_empty()) && is_open("cluster-clients") {
+        Some("the run has ended, but some clients are less healthy than before")
+    } else {
+        let is_unverified = !list_unverified(plan, state).is_empty();
+        is_unverified.then_some("the run has ended, but could not verify its result")
+    }
 }
 
 fn has_failed_address(state: &State) -> bool {

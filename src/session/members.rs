@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use super::serving::{describe_changes, find_service};
 use baoctl_actions::operation::{Service, is_cluster_of_run};
 use baoctl_bao::SealStatus;
-use baoctl_checks::context::{Context, Source, Survey, diagnose};
+use baoctl_checks::context::{ClientAnswer, Context, Source, Survey, diagnose};
 use baoctl_core::journal::State;
 use baoctl_core::model::StorageKind;
 use baoctl_engine::{ExecutionPlan, fact};
@@ -35,11 +35,21 @@ pub struct MemberStatus {
     pub role: String,
     /// The command that unseals it, if it has data and is sealed.
     pub unseal_hint: Option<String>,
+    /// What a client gets from it, after [`try_requests`].
+    pub answer: ClientAnswer,
 }
 
 impl MemberStatus {
     pub(crate) fn is_active(&self) -> bool {
         self.process != STOPPED && self.role == ACTIVE
+    }
+
+    /// True if it is known to serve no client.
+    pub(crate) fn is_down(&self) -> bool {
+        let is_closed = |it: &SealStatus| it.sealed || !it.initialized;
+        self.process == STOPPED
+            || self.seal_status.as_ref().is_some_and(is_closed)
+            || self.answer.find_failure().is_some()
     }
 
     /// Says why the member does not serve clients.
@@ -84,6 +94,16 @@ async fn observe_member(platform: &dyn Platform, member: String) -> MemberStatus
         process,
         seal_status,
         role,
+        answer: ClientAnswer::NoToken,
+    }
+}
+
+/// Sends a client's request to each active member.
+pub(crate) async fn try_requests(ctx: &Context, members: &mut [MemberStatus]) {
+    for member in members.iter_mut().filter(|it| it.is_active()) {
+        if let Ok(node) = ctx.node(&member.member) {
+            member.answer = Box::pin(ctx.try_request(node.as_ref())).await;
+        }
     }
 }
 
@@ -120,14 +140,19 @@ pub(crate) fn find_serving<'a>(
 pub(super) async fn observe_service(
     plan: &ExecutionPlan,
     state: &State,
-    platform: &dyn Platform,
+    ctx: &Context,
 ) -> Vec<MemberStatus> {
-    let is_unknown = matches!(find_service(plan, state), Service::None | Service::Down);
+    let is_unknown = matches!(
+        find_service(plan, state),
+        Service::None | Service::Down | Service::AnyMember
+    );
     if is_unknown && !state.is_in_outage() {
         return Vec::new();
     }
-    let members = tokio::time::timeout(PATIENCE, observe_members(platform));
-    members.await.unwrap_or_default()
+    let members = tokio::time::timeout(PATIENCE, observe_members(ctx.platform.as_ref()));
+    let mut members = members.await.unwrap_or_default();
+    try_requests(ctx, &mut members).await;
+    members
 }
 
 /// True if the only member is a standby. Its leader may run on another machine, or be lost.
@@ -139,7 +164,7 @@ fn is_lone_standby(members: &[MemberStatus]) -> bool {
 pub(crate) async fn has_leader_elsewhere(ctx: &Context, members: &[MemberStatus]) -> bool {
     is_lone_standby(members) && {
         let survey = Box::pin(Survey::observe(ctx, None, Duration::ZERO)).await;
-        survey.is_ok_and(|it| diagnose(&it, &[]).is_served)
+        survey.is_ok_and(|it| diagnose(&it, &[]).has_leader)
     }
 }
 
@@ -246,7 +271,7 @@ fn find_contradiction(
             return (!is_rolling_back && !has_leader_elsewhere && leader.is_none())
                 .then(|| format!("but {problem}: clients are not served"));
         }
-        Service::None | Service::Down => {
+        Service::None | Service::Down | Service::AnyMember => {
             let found = describe_unrecorded_service(plan, state, members)?;
             return (!is_rolling_back).then(|| format!("but {found}"));
         }

@@ -40,7 +40,8 @@ pub use guard::{check_no_outage, check_range, check_unlocked};
 pub(crate) use lost_journal::check_journal_is_not_lost;
 pub use members::{MemberStatus, STOPPED, contradict_journal, find_leader_of_run, observe_members};
 pub(crate) use members::{
-    describe_cut_off, describe_service, find_serving, has_leader_elsewhere, observe_closed_services,
+    describe_cut_off, describe_service, find_serving, has_leader_elsewhere,
+    observe_closed_services, try_requests,
 };
 pub use rehearsal::{KEEP, show_action};
 pub use run::{RunCommand, RunIo, RunOptions, RunSession};

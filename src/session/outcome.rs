@@ -1,10 +1,13 @@
 //! Tells a script where a failed run has left the servers: by a field, the exit code and `on-failure`.
 
+use std::time::Duration;
+
 use super::failure::is_of_program;
 use super::members::{ClosedServices, MemberStatus, find_serving};
 use super::serving::find_service;
 use super::{Exit, RunCommand};
 use baoctl_actions::operation::Service;
+use baoctl_checks::context::{Context, Diagnosis, Keys, Survey, diagnose};
 use baoctl_checks::contract::UndoRole;
 use baoctl_core::journal::{Phase, State};
 use baoctl_core::model::{FailureOutcome, Impact};
@@ -29,7 +32,31 @@ pub(super) fn find_is_served(
             || has_leader_elsewhere
             || members.iter().any(MemberStatus::is_active)
     };
-    Some(has_server && !closed.as_ref().is_ok_and(|it| !it.is_empty()))
+    let fails = members.iter().any(|it| it.answer.find_failure().is_some());
+    Some(has_server && !fails && !closed.as_ref().is_ok_and(|it| !it.is_empty()))
+}
+
+/// Returns whether a cluster serves that a run has begun to mend; `None` for other runs, and if nothing tells.
+pub(super) async fn survey_service(plan: &ExecutionPlan, ctx: &Context) -> Option<bool> {
+    if find_service(plan, &ctx.state) != Service::AnyMember || !has_changed(plan, &ctx.state) {
+        return None;
+    }
+    let keys = ctx.find_source_keys().await.ok().filter(Keys::has_token);
+    let survey = Survey::observe(ctx, keys.as_ref().map(|it| &it.token), Duration::ZERO);
+    let survey = Box::pin(survey).await.ok()?;
+    let situation = diagnose(&survey, &ctx.list_gone());
+    let had_leader = ctx.find::<Diagnosis>().is_none_or(|it| it.has_leader);
+    let may_lead_elsewhere = survey.is_partial && had_leader && !situation.has_leader;
+    situation.is_served().filter(|_| !may_lead_elsewhere)
+}
+
+/// True if a run has begun to change servers or data.
+fn has_changed(plan: &ExecutionPlan, state: &State) -> bool {
+    plan.list_with_last_hooks().any(|it: &StepAction| {
+        let is_copy = it.details.undo == UndoRole::Leftover || it.kind == "back-up-volume";
+        let known = state.action(&it.step, it.index);
+        it.impact > Impact::Read && !is_copy && known.is_some_and(|it| it.intents > 0)
+    })
 }
 
 /// Returns the state in which a run has left the servers.
@@ -38,12 +65,7 @@ pub(super) fn find_outcome(
     state: &State,
     is_served: Option<bool>,
 ) -> FailureOutcome {
-    let has_changed = |it: &StepAction| {
-        let is_copy = it.details.undo == UndoRole::Leftover || it.kind == "back-up-volume";
-        let known = state.action(&it.step, it.index);
-        it.impact > Impact::Read && !is_copy && known.is_some_and(|it| it.intents > 0)
-    };
-    let is_changed = plan.list_with_last_hooks().any(has_changed);
+    let is_changed = has_changed(plan, state);
     if is_served == Some(false) && (is_changed || !plan.starts_without_clients(state)) {
         FailureOutcome::ClientsDown
     } else if state.phase() == Phase::RolledBack {

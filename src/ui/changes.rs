@@ -4,7 +4,7 @@ use super::line::{Line, Text};
 use super::summary::{Page, SCREEN};
 use super::theme::{Role, describe_impact};
 use baoctl_core::event::{Event, Plan, PlannedStep};
-use baoctl_core::model::{ActionStatus, CheckStatus, Impact, counted};
+use baoctl_core::model::{ActionStatus, Impact, counted};
 
 /// The steps of a dry run, with the actions that would change something.
 pub(super) struct PlannedChanges {
@@ -30,7 +30,7 @@ impl PlannedChanges {
     /// Notes an action that would run, or a warning.
     pub(super) fn observe(&mut self, event: &Event) {
         match event {
-            Event::Check(finding) if finding.status == CheckStatus::Warn => {
+            Event::Check(finding) if finding.status.is_warning() => {
                 self.warnings += 1;
                 self.hazards += usize::from(finding.is_hazard());
             }

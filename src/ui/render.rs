@@ -360,6 +360,7 @@ impl Renderer {
             CheckStatus::Pass => (self.theme.tick(), Role::Good, Verbosity::Normal),
             CheckStatus::Warn => ("!", Role::Warn, Verbosity::Quiet),
             CheckStatus::Fail => (self.theme.cross(), Role::Bad, Verbosity::Quiet),
+            CheckStatus::Unchecked => ("?", Role::Warn, Verbosity::Quiet),
             CheckStatus::Skip => (self.theme.dash(), Role::Dim, Verbosity::Normal),
         };
         let mut lines = Vec::new();

@@ -138,6 +138,7 @@ pub(crate) const fn describe_check(status: CheckStatus) -> &'static str {
         CheckStatus::Pass => "pass",
         CheckStatus::Warn => "warn",
         CheckStatus::Fail => "fail",
+        CheckStatus::Unchecked => "unchecked",
         CheckStatus::Skip => "skip",
     }
 }

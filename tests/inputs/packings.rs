@@ -24,7 +24,7 @@ fn each_packing_of_a_snapshot_has_the_same_entries_and_leaves_no_file() {
         "tar -czf d s; tar -cf - d | gzip | gzip >c",
     ] {
         let script = format!(
-            "export TMPDIR=$PWD/tmp; rm -rf c d; {make}; baoctl snapshot verify c; baoctl snapshot diff c data
+            "export TMPDIR=$PWD/tmp; rm -rf c d; {make}; baoctl snapshot verify c --skip-entries; baoctl snapshot diff c data
              tar -cf - c | baoctl snapshot inspect -; test -z \"$(ls -A tmp)\""
         );
         expect(work, &script, 0, &["c: complete, 4 entries", "4 identical"]);

@@ -247,14 +247,16 @@ fn source_without_a_token_moves_and_says_what_was_left_out() {
         fs::remove_file(&secret).unwrap();
         target
             .run(&["check"])
-            .expect_code(0)
-            .expect_words(&["there is no token"]);
+            .expect_code(5)
+            .expect_words(&["there is no token", "add --accept keys-token"]);
+        target.run(&["check", "--accept=keys-token"]).expect_code(0);
         target
             .run(&with(&MIGRATE, &["--until=switch"]))
             .expect_code(9);
         target.run(&ROLLBACK).expect_code(0);
         let output = target.run(&MIGRATE);
-        output.expect_code(0).expect_words(&[
+        output.expect_code(1).expect_words(&[
+            "to do: verify the members with a token",
             "compared before the server started",
             "left out",
             "the list of voters",

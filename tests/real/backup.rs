@@ -32,7 +32,14 @@ fn backup_removes_only_its_own_snapshots_and_no_verified_one_for_an_unverified()
     let first = save(&[]);
     assert_eq!(first["verified"], true);
     let first = first["file"].as_str().unwrap();
-    baoctl(&["snapshot", "verify", first]).expect_code(0);
+    baoctl(&[
+        "snapshot",
+        "verify",
+        first,
+        "--keys-file",
+        &target.keys_file(""),
+    ])
+    .expect_code(0);
     let prefix = first.rsplit_once('-').unwrap().0;
     let [old, future] = [2001, 2999].map(|it| format!("{prefix}-{it}0101T000000Z.snap"));
     let others = [

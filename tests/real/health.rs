@@ -26,6 +26,22 @@ fn assert_has(found: &str, lines: &[&str]) {
     }
 }
 
+/// Checks with a token and no shares.
+fn expect_entries_need_a_flag(target: &TestTarget, token: &str) {
+    let (open, passed) = ("could not check", "some were left out");
+    for (flags, code, words) in [
+        (&[][..], 5, open),
+        (&["--accept=keys-snapshot"], 5, "add --accept raft-entries"),
+        (&["--accept=keys-snapshot,raft-entries"], 0, passed),
+        (&["--skip-entries"], 0, passed),
+    ] {
+        let mut command = target.command(&[&["check"], flags].concat());
+        let output = command.env("BAO_TOKEN", token).output().unwrap();
+        let output = crate::target::CommandOutput::from(output);
+        output.expect_code(code).expect_words(&[words]);
+    }
+}
+
 #[test]
 fn check_tells_a_healthy_cluster_from_wrong_keys_a_lost_member_and_a_lost_quorum() {
     let target = TestTarget::with_source(&["--entries", "30"]);
@@ -42,6 +58,7 @@ fn check_tells_a_healthy_cluster_from_wrong_keys_a_lost_member_and_a_lost_quorum
     let run_files = || files(target.journal().parent().unwrap());
     let before = run_files();
     let healthy = [
+        "pass server-request",
         "pass raft-voters: 3 of 3 voters healthy, and 1 may fail",
         "pass keys-snapshot: today's shares open the snapshot of openbao-2",
         "leads to an unsealed member at each endpoint: openbao-2",
@@ -71,7 +88,7 @@ fn check_tells_a_healthy_cluster_from_wrong_keys_a_lost_member_and_a_lost_quorum
     );
     assert_has(
         &check(&target, &["--keys-file", &target.keys_file("s.unknown")], 5),
-        &["fail keys-token"],
+        &["unchecked keys-token", "unchecked server-request"],
     );
 
     let secret = target.work().join("secrets/openbao-unseal.json");
@@ -87,24 +104,7 @@ fn check_tells_a_healthy_cluster_from_wrong_keys_a_lost_member_and_a_lost_quorum
         target.run(&["check", "--keys-file", &shares]),
         "there is no token",
     );
-    let with_token = |args: &[&str]| {
-        let output = target
-            .command(args)
-            .env("BAO_TOKEN", &token)
-            .output()
-            .unwrap();
-        (
-            output.status.code(),
-            String::from_utf8(output.stdout).unwrap(),
-        )
-    };
-    let (code, said) = with_token(&["check"]);
-    assert!(
-        code == Some(5) && said.contains("could not check"),
-        "{said}"
-    );
-    let (code, said) = with_token(&["check", "--skip-entries"]);
-    assert!(code == Some(0) && !said.contains("is healthy"), "{said}");
+    expect_entries_need_a_flag(&target, &token);
     std::fs::write(&secret, whole).unwrap();
 
     let leader = target.leader();

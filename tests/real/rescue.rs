@@ -46,7 +46,16 @@ fn server_stopped_by_the_upgrade_to_2_7_is_rescued_by_one_command() {
     let target = upgraded(&["--entries", "200", "--shares", "5", "--threshold", "3"]);
     let words = ["unknown storage type file", "baoctl migrate-raft"];
     target.run(&["status"]).expect_words(&words);
-    target.run(&["check"]).expect_code(0).expect_words(&words);
+    let check = target.run(&["check"]);
+    let lines: Vec<_> = check
+        .expect_code(5)
+        .expect_words(&words)
+        .out
+        .lines()
+        .collect();
+    let first = "clients are not served: openbao-0 is down. The data is intact";
+    assert!(lines[0].contains(first), "{}", check.out);
+    assert!(lines[lines.len() - 1].contains(words[1]), "{}", check.out);
     let output = target.run(&[&MIGRATE[..], &["--json", "--max-outage", "1s"]].concat());
     output.expect_code(0);
     let summary = output.summary();

@@ -1,7 +1,7 @@
 //! The warnings of the checks in the question before an outage.
 
 use baoctl_checks::check::is_for_consent;
-use baoctl_core::model::{CheckStatus, Finding, counted};
+use baoctl_core::model::{Finding, counted};
 
 /// Lines of a screen of 100 by 24 for the consequences, and columns of each.
 const LINES: usize = 19;
@@ -19,7 +19,7 @@ fn describe(finding: &Finding) -> String {
 }
 
 fn list_warnings(checks: &[Finding]) -> impl Iterator<Item = &Finding> {
-    checks.iter().filter(|it| it.status == CheckStatus::Warn)
+    checks.iter().filter(|it| it.status.is_warning())
 }
 
 /// Lists every warning, for a log.

@@ -18,8 +18,10 @@ pub struct ClientAddress {
 /// The servers that an address is meant for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AddressRole {
-    /// Any member, or the leader.
+    /// Any member.
     Cluster,
+    /// The active member.
+    Leader,
     /// The standbys, or a member after the first. A single voter has none.
     Standbys,
     /// Certain members. It comes and goes with them, so no run records it.

@@ -129,11 +129,11 @@ pub fn judge_logs(unwritable: &super::Result<String>) -> Finding {
              it and the file to the server's user. A sandbox must allow the write too. Or take a new \
              stanza out",
         ),
-        Err(error) => Finding::warn(
+        Err(error) => Finding::unchecked(
             ID,
-            format!("cannot test that the next start can write its logs: {error}"),
-            "check that yourself: a server that cannot open its audit log does not lead",
-        ),
+            format!("whether the next start can write its logs: {error}"),
+        )
+        .with_hint("check that yourself: a server that cannot open its audit log does not lead"),
     }
 }
 
@@ -187,7 +187,7 @@ mod tests {
             CheckStatus::Fail
         );
         assert_eq!(check(&new, &unknown()).status, CheckStatus::Fail);
-        assert_eq!(check(FILE, &unknown()).status, CheckStatus::Warn);
+        assert_eq!(check(FILE, &unknown()).status, CheckStatus::Unchecked);
         let text = format!(
             "{new}\nlog_file = \"/log/\"\n{}",
             FILE.replace("/log/a", "stdout")

@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::{Args, DRY_RUN, describe_error};
 use crate::attach::Host;
+use crate::cli::accept::require_verified;
 use crate::cli::paths::absolute;
 use crate::session::{
     Exit, OpenTarget, OrExit, Result, RunOptions, RunSession, TargetFlags, blocks_new_run,
@@ -15,7 +16,7 @@ use crate::session::{
 use crate::ui::Output;
 use baoctl_actions::action::{plan_commit, plan_schedule};
 use baoctl_actions::operation::RunKind;
-use baoctl_checks::context::{ScheduleBranch, ScheduleTask, TriedSchedule, fact};
+use baoctl_checks::context::{RunInputs, ScheduleBranch, ScheduleTask, TriedSchedule, fact};
 use baoctl_core::event::{Answer, ApprovedBy, Confirmation, Event, Level, Observer, Question};
 use baoctl_core::journal::State;
 use baoctl_core::model::Impact;
@@ -91,6 +92,12 @@ fn describe_end(state: &State, target: &TargetFlags) -> String {
     text.replace("baoctl backup --fetch", &target.command("backup --fetch"))
 }
 
+/// Fails if the first snapshot of the schedule is not verified.
+fn judge_end(state: &State) -> Result<Exit> {
+    let tried: TriedSchedule = fact(state).unwrap_or_default();
+    require_verified(&tried.unpassed, &RunInputs::of_run(state).accepted)
+}
+
 /// Sets up the schedule of the cluster with this id, or removes it.
 pub(super) async fn run(
     args: &Args,
@@ -129,6 +136,7 @@ pub(super) async fn run(
         "Set up"
     };
     session.options.inputs.vault = None;
+    session.options.inputs.accepted = args.accept.list();
     session.options.inputs.schedule = Some(schedule);
     session.runbook = load_runbook_of(RunKind::Schedule, None)?;
     let ctx = &session.create_context(output.observer());
@@ -158,7 +166,8 @@ pub(super) async fn run(
     if let Some(ScheduleBranch(Some(branch))) = fact(&state) {
         result["branch"] = json!(branch);
     }
-    Ok(args.finish(&describe_end(&state, &flags), result))
+    args.finish(&describe_end(&state, &flags), result);
+    judge_end(&state)
 }
 
 /// Continues the run that has failed or was killed.
@@ -173,5 +182,5 @@ pub(in crate::cli) async fn resume_schedule(
     );
     let state = Box::pin(RunSession::resume_schedule(target, options, observer)).await?;
     host.note(Level::Info, describe_end(&state, &flags));
-    Ok(Exit::Done)
+    judge_end(&state)
 }

@@ -72,9 +72,13 @@ pub(super) struct Call {
     pub token_file: Option<(usize, String)>,
 }
 
+pub(super) const STATUS: &str = "status";
+
 impl Call {
     pub fn needs_keys(&self) -> bool {
-        Syntax::find(&self.words[0]).is_some_and(|it| it.keys != KeysUse::None)
+        let command = &self.words[0];
+        // `status` works without any, and tries a request if they have a token.
+        command == STATUS || Syntax::find(command).is_some_and(|it| it.keys != KeysUse::None)
     }
 }
 

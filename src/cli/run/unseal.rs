@@ -100,11 +100,15 @@ async fn await_service(ctx: &Context, keys: &Keys) -> Option<String> {
         if 2 * (open + 1) <= others.len() + 1 || tokio::time::Instant::now() >= end {
             return None;
         }
-        if diagnose(&seen, &[]).is_served {
+        if diagnose(&seen, &[]).has_leader {
             // The leader of one machine would wait for the sealed ones.
             let token = token.filter(|_| open == others.len());
-            let situation = diagnose(&Survey::observe(ctx, token, FOLLOW_LIMIT).await.ok()?, &[]);
-            if situation.is_served {
+            let mut survey = Survey::observe(ctx, token, FOLLOW_LIMIT).await.ok()?;
+            if token.is_none() {
+                survey.try_requests(ctx).await;
+            }
+            let situation = diagnose(&survey, &[]);
+            if situation.has_leader {
                 return situation.faults.is_empty().then_some(situation.verdict);
             }
         }

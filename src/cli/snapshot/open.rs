@@ -36,9 +36,19 @@ pub(super) struct SourceArgs {
     access: AccessArgs,
 }
 
-/// The keys that open a file.
+/// The keys that open a file, and the store in it.
 #[derive(Debug, Clone, clap::Args)]
 pub(super) struct AccessArgs {
+    #[command(flatten)]
+    opening: OpeningArgs,
+    /// Read the data directory of file storage, even if a migration has left it or a Raft store lies beside it
+    #[arg(long)]
+    pub old_files: bool,
+}
+
+/// The keys that open a file.
+#[derive(Debug, Clone, clap::Args)]
+pub(super) struct OpeningArgs {
     #[command(flatten)]
     keys: KeysArgs,
     /// File or pipe with the key of a `static` seal: 32 bytes, or those in hex or base64
@@ -49,9 +59,6 @@ pub(super) struct AccessArgs {
         conflicts_with = "keys"
     )]
     seal_key_file: Option<PathBuf>,
-    /// Read the data directory of file storage, even if a migration has left it or a Raft store lies beside it
-    #[arg(long)]
-    pub old_files: bool,
 }
 
 /// Returns the variable `BAO_name`, or else `VAULT_name`, as `bao` does.
@@ -69,10 +76,20 @@ pub(super) fn to_directory(path: &str) -> String {
     }
 }
 
+/// Does the work of a command, until a signal stops it.
+pub(super) fn block_on(work: impl Future<Output = Result<Exit>>) -> Result<Exit> {
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    let runtime = runtime.enable_all().build()?;
+    let exit = runtime.block_on(stop_on_signal(work));
+    runtime.shutdown_background();
+    baoctl_core::files::remove_scratch();
+    exit
+}
+
 impl AccessArgs {
     /// Returns a whole file with these keys; `None` if no flag names any.
     pub fn to_source(&self, file: &Path) -> Option<SourceArgs> {
-        (self.keys.are_given() || self.seal_key_file.is_some()).then(|| SourceArgs {
+        self.opening.are_given().then(|| SourceArgs {
             file: file.to_owned(),
             mount: None,
             namespace: None,
@@ -87,19 +104,18 @@ impl SourceArgs {
         self,
         work: impl FnOnce(&Self, &KvStore) -> Result<Exit> + Send + 'static,
     ) -> Result<Exit> {
-        let mut runtime = tokio::runtime::Builder::new_current_thread();
-        let runtime = runtime.enable_all().build()?;
-        let exit = runtime.block_on(stop_on_signal(async move {
+        block_on(async move {
             let args = self.clone();
             let sealed = spawn_blocking(move || args.open()).await??;
-            let (keys, doubt) = self.read_keys(&sealed).await?;
+            let (keys, doubt) = self
+                .access
+                .opening
+                .read(&self.file, &sealed.seal, sealed.threshold)
+                .await?;
             let unsealed = sealed.unseal(&keys);
             let store = unsealed.map_err(|error| self.explain_unseal(&error, &doubt))?;
             spawn_blocking(move || work(&self, &store)).await?
-        }));
-        runtime.shutdown_background();
-        baoctl_core::files::remove_scratch();
-        exit
+        })
     }
 
     /// Returns the namespace of the paths, as a directory.
@@ -145,10 +161,11 @@ impl SourceArgs {
         let mut words = vec!["baoctl snapshot list".to_owned(), quote_path(&self.file)];
         words.extend((!path.is_empty()).then(|| quote(path)));
         words.extend(read_variable("NAMESPACE").map(|_| "--namespace /".to_owned()));
-        words.extend(self.access.keys.flag_to_repeat().map(str::to_owned));
+        let opening = &self.access.opening;
+        words.extend(opening.keys.flag_to_repeat().map(str::to_owned));
         let (keys, key) = (
-            self.access.keys.lasting_file(),
-            self.access.seal_key_file.as_deref(),
+            opening.keys.lasting_file(),
+            opening.seal_key_file.as_deref(),
         );
         words.extend(keys.map(|it| format!("--keys-file {}", quote_path(it))));
         words.extend(key.map(|it| format!("--seal-key-file {}", quote_path(it))));
@@ -157,7 +174,7 @@ impl SourceArgs {
     }
 
     fn suggest_server(&self, store: &KvStore) -> String {
-        if self.access.seal_key_file.is_some() {
+        if self.access.opening.seal_key_file.is_some() {
             return "baoctl docs read-a-snapshot".to_owned();
         }
         let is_copy = store.is_data_directory();
@@ -188,15 +205,8 @@ impl SourceArgs {
 
     /// `doubt` says what is wrong with the keys, should they not fit.
     fn explain_unseal(&self, error: &OfflineError, doubt: &str) -> CommandError {
-        match error {
-            OfflineError::Barrier(BarrierError::WrongShares(key)) if key == UNSEAL_KEYS => {
-                let why = format!("cannot open {}: {doubt}", self.file.display());
-                CommandError::new(Exit::Usage, why).hint(
-                    "the same command with the keys that the server had when the file was saved",
-                )
-            }
-            _ => self.explain(error),
-        }
+        let wrong_keys = OpeningArgs::explain_wrong_keys(&self.file, error, doubt);
+        wrong_keys.unwrap_or_else(|| self.explain(error))
     }
 
     /// Opens the file with the keys of an open one.
@@ -212,11 +222,39 @@ impl SourceArgs {
         let _progress = Progress::new("read the keyring and the mounts");
         SealedKvStore::open(input).map_err(|it| self.explain(&it))
     }
+}
 
-    /// Returns the keys for this seal, and the reason to give if they do not fit.
-    async fn read_keys(&self, sealed: &SealedKvStore) -> Result<(Vec<Secret>, String)> {
-        let (file, threshold) = (self.file.display(), sealed.threshold);
-        match (sealed.seal.as_str(), self.access.seal_key_file.clone()) {
+impl OpeningArgs {
+    pub fn are_given(&self) -> bool {
+        self.keys.are_given() || self.seal_key_file.is_some()
+    }
+
+    /// True for a type of seal whose keys a flag can give.
+    pub fn can_open(seal: &str) -> bool {
+        ["shamir", "static"].contains(&seal)
+    }
+
+    /// Returns the error for keys that do not fit, if this is one. `doubt` says what is wrong with them.
+    pub fn explain_wrong_keys(
+        file: &Path,
+        error: &OfflineError,
+        doubt: &str,
+    ) -> Option<CommandError> {
+        let is_of_keys = matches!(error, OfflineError::Barrier(BarrierError::WrongShares(key)) if key == UNSEAL_KEYS);
+        let why = format!("cannot open {}: {doubt}", file.display());
+        let next = "the same command with the keys that the server had when the file was saved";
+        is_of_keys.then(|| CommandError::new(Exit::Usage, why).hint(next))
+    }
+
+    /// Returns the keys for the seal of a file, and the reason to give if they do not fit.
+    pub async fn read(
+        &self,
+        file: &Path,
+        seal: &str,
+        threshold: u32,
+    ) -> Result<(Vec<Secret>, String)> {
+        let file = file.display();
+        match (seal, self.seal_key_file.clone()) {
             ("shamir", _) => {}
             ("static", Some(path)) => {
                 let key = spawn_blocking(move || read_seal_key(&path)).await??;
@@ -237,7 +275,7 @@ impl SourceArgs {
         }
         let next = "the same command with --keys-file FILE, --keys-command COMMAND or --ask-keys";
         let needs = format!("{file} needs {threshold} of its unseal shares");
-        let Some(keys) = self.access.keys.read_shares(threshold).await? else {
+        let Some(keys) = self.keys.read_shares(threshold).await? else {
             return Exit::Usage.refuse(needs, next);
         };
         let mut shares: Vec<Secret> = Vec::new();

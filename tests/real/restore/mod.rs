@@ -48,10 +48,11 @@ fn back_up(target: &TestTarget, flags: &[&str]) -> CommandOutput {
     target.run(&[&["backup", &directory, "--keep=1", "--json"], flags].concat())
 }
 
-/// Returns the file of a backup that has succeeded.
+/// Returns the file that a backup has saved.
 #[track_caller]
 fn expect_saved(output: &CommandOutput, is_verified: bool) -> String {
-    let result = output.expect_code(0).events().pop().unwrap()["backup"].take();
+    let events = output.expect_code(if is_verified { 0 } else { 5 }).events();
+    let result = &events.iter().find(|it| it["event"] == "backup").unwrap()["backup"];
     assert_eq!(result["verified"], is_verified, "{}", output.out);
     result["file"].as_str().unwrap().to_owned()
 }

@@ -64,6 +64,43 @@ fn damaged_entry_displaces_no_backup_and_is_left_out_only_by_the_flag() {
 }
 
 #[test]
+fn snapshot_that_was_not_decrypted_passes_only_with_the_flag() {
+    let target = cluster(None);
+    let (keys, token) = (target.keys_file(""), target.token());
+    let good = expect_saved(&back_up(&target, &[]), true);
+    flip_bit(&target);
+    fs::remove_file(target.work().join("secrets/openbao-unseal.json")).unwrap();
+    let with_token = |flags: &[&str]| -> CommandOutput {
+        let directory = target.path("nightly").display().to_string();
+        let mut command = target.command(&[&["backup", &directory, "--json"], flags].concat());
+        command.env("BAO_TOKEN", &token).output().unwrap().into()
+    };
+    let unverified = with_token(&[]);
+    let bad = expect_saved(unverified.expect_words(&["--skip-entries"]), false);
+    with_token(&["--skip-entries"]).expect_code(0);
+
+    let verify = |file: &str, flags: &[&str]| {
+        crate::target::baoctl(&[&["snapshot", "verify", file], flags].concat())
+    };
+    for file in [&good, &bad] {
+        verify(file, &[])
+            .expect_code(5)
+            .expect_words(&["not checked", "--keys-file FILE"]);
+        verify(file, &["--skip-entries"]).expect_code(0);
+    }
+    verify(&good, &["--keys-file", &keys])
+        .expect_code(0)
+        .expect_words(&["entries decrypt"]);
+    for flags in [&[][..], &["--skip-entries"]] {
+        verify(&bad, &[&["--keys-file", &keys], flags].concat())
+            .expect_code(1)
+            .expect_words(&["/victim\" is damaged"]);
+    }
+    let other = write_keys(&target, &json!({"unseal_keys_b64": ["A".repeat(43) + "="]}));
+    verify(&good, &[&other]).expect_code(2);
+}
+
+#[test]
 fn full_damaged_entry_is_found_through_a_transit_seal() {
     let seal = Seal::transit();
     let target = cluster(Some(&seal));
@@ -154,6 +191,10 @@ fn full_namespace_with_its_own_seal_is_named_and_restored_sealed() {
         back_up(&target, &[]).expect_words(&["their own: own/"]),
         false,
     );
+    let check = target.run(&["check"]);
+    check
+        .expect_code(5)
+        .expect_words(&["--accept snapshot-namespaces"]);
     lose_data(&target);
     restore(&target, &file, &[])
         .expect_code(0)

@@ -57,7 +57,7 @@ fn full_rollback_returns_each_write_that_was_acknowledged_until_the_members_stop
     let target = cluster("3");
     let file = &back_up(&target);
     let (name, acknowledged) = write_during(&target, Duration::from_millis(5), || {
-        run(&target, &["restore", file, "--overwrite", "--until=stop"]).expect_code(0);
+        run(&target, &["restore", file, "--overwrite", "--until=stop"]).expect_code(9);
     });
     let last = format!("{name}/{}", acknowledged.last().unwrap().as_str().unwrap());
     run(&target, &["resume"]).expect_code(0);

@@ -71,7 +71,7 @@ fn full_lost_quorum_continues_from_the_most_advanced_store_after_a_rollback() {
     fs::write(last.join("raft/raft.db"), [7; 16384]).unwrap();
 
     run(&target, &["repair", "--until=recover"])
-        .expect_code(0)
+        .expect_code(9)
         .expect_words(&["from the store of openbao-2", "may be missing"]);
     assert!(!last.join("vault.db").exists());
     run(&target, &["rollback"]).expect_code(0);
@@ -219,7 +219,7 @@ fn full_accident_inside_a_repair_leads_to_its_end_and_to_a_new_one() {
             repair.signal(9);
             repair.end();
         } else {
-            run(&target, &["repair", "--until=save"]).expect_code(0);
+            run(&target, &["repair", "--until=save"]).expect_code(9);
         }
         let path = format!("legacy/{is_compared}");
         call(&target, "POST", &path, &json!({"v": 1}));

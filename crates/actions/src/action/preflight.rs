@@ -4,7 +4,7 @@ use indicatif::HumanBytes;
 
 use super::prelude::*;
 use baoctl_checks::check;
-use baoctl_core::model::{CheckStatus, Finding};
+use baoctl_core::model::{CheckStatus, Finding, Verdict};
 
 /// See [`super::ActionSpec::Preflight`].
 pub struct Preflight;
@@ -25,7 +25,8 @@ impl Action for Preflight {
         let (checked, remedy) = check::run_preflight(ctx).await?;
         let is_failed = |finding: &&Finding| finding.status == CheckStatus::Fail;
         let failed: Vec<Finding> = checked.findings.iter().filter(is_failed).cloned().collect();
-        let (of, passed) = (checked.findings.len(), check::summarize(&checked.findings));
+        let of = checked.findings.len();
+        let passed = Verdict::of(&checked.findings, &[]).to_string();
         let evidence = match (checked.joining, checked.source) {
             (Some(joining), _) if failed.is_empty() => {
                 let before = ctx.platform.previous_release().await?;

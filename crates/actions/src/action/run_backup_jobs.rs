@@ -163,7 +163,7 @@ impl Action for VerifyBackups {
                 Err(error) => {
                     let problem = format!(
                         "the snapshot of CronJob {job} was not verified: {error}. Copy it to this machine, \
-                         then verify it: `baoctl snapshot verify FILE`"
+                         then verify it: `baoctl snapshot verify FILE --keys-file KEYS`"
                     );
                     ctx.note(Level::Warn, &problem);
                     found.problems.push(problem);

@@ -6,7 +6,7 @@ use super::prelude::*;
 use super::support::backup_test::verify_backup;
 use baoctl_checks::check::wanted_release;
 use baoctl_core::files;
-use baoctl_core::model::{CheckStatus, Invocation};
+use baoctl_core::model::Invocation;
 use baoctl_gitops::{Branch, Change};
 use baoctl_platform::retention::OLDER_FILES;
 use baoctl_platform::schedule::LOGIN;
@@ -144,12 +144,12 @@ async fn test_newest(ctx: &Context, armed: &Armed) -> Result<TriedSchedule> {
         ctx.find_any_keys().await?,
     );
     let version = ctx.node(&member)?.seal_status().await?.version;
-    let status = verify_backup(ctx, file.clone(), (&member, &version), &keys, Some(armed)).await?;
+    let tested = verify_backup(ctx, file.clone(), (&member, &version), &keys, Some(armed)).await?;
     ensure!(
-        status != CheckStatus::Fail,
+        !tested.has_failed,
         "the schedule runs, but its first snapshot does not open"
     );
-    if status == CheckStatus::Pass {
+    if tested.is_verified() {
         let name = file.file_name().unwrap_or_default().to_string_lossy();
         platform.mark_verified(schedule, &name, armed).await?;
     }
@@ -160,7 +160,8 @@ async fn test_newest(ctx: &Context, armed: &Armed) -> Result<TriedSchedule> {
     };
     Ok(TriedSchedule {
         summary: format!("the schedule has saved a snapshot. {next}"),
-        is_verified: status == CheckStatus::Pass,
+        is_verified: tested.is_verified(),
+        unpassed: tested.unpassed,
     })
 }
 
@@ -178,11 +179,13 @@ async fn try_schedule(ctx: &Context, armed: &Armed) -> Result<TriedSchedule> {
         "{} is suspended, so it would save nothing: end that, then resume",
         job.name
     );
+    let mut unpassed = Vec::new();
     let summary = if !platform.run_job_once(job, armed).await? {
         "the schedule runs, but has saved nothing: this server gives snapshots only while it leads. Set it up on each machine".to_owned()
     } else if let Some(((uri, _), _)) = &schedule.s3 {
+        unpassed.push(baoctl_checks::check::DECRYPTS.to_owned());
         format!(
-            "the schedule has saved a snapshot. Not verified: download it from {uri}, and run `baoctl snapshot verify FILE`"
+            "the schedule has saved a snapshot. Not verified: download it from {uri}, and run `baoctl snapshot verify FILE --keys-file KEYS`"
         )
     } else {
         files::create_private_directory(&ctx.file(FETCHED))?;
@@ -193,6 +196,7 @@ async fn try_schedule(ctx: &Context, armed: &Armed) -> Result<TriedSchedule> {
     Ok(TriedSchedule {
         summary,
         is_verified: false,
+        unpassed,
     })
 }
 

@@ -27,7 +27,7 @@ impl Operation for Overwrite {
 
     fn service(&self, run: &Progress<'_>) -> Service {
         if run.state.is_rolling_back() {
-            return Service::None;
+            return Service::AnyMember;
         }
         Repair.service(run)
     }

@@ -28,7 +28,7 @@ impl Operation for Repair {
     }
 
     fn service(&self, run: &Progress<'_>) -> Service {
-        fact::<Achievement>(run.state).map_or(Service::None, |_| Service::Raft)
+        fact::<Achievement>(run.state).map_or(Service::AnyMember, |_| Service::Raft)
     }
 
     fn describe_changes(&self, run: &Progress<'_>) -> &'static str {

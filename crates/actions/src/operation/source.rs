@@ -89,7 +89,7 @@ impl Operation for SourceOperation {
             Service::OtherCluster => {
                 "the cluster that ran before the run has its own data, without the old data"
             }
-            Service::None | Service::Down => match before {
+            Service::None | Service::Down | Service::AnyMember => match before {
                 Service::Down if run.has_changed_target() => {
                     "clients are not served, as before the run; the data directory and the old keys are unchanged, with a copy of each"
                 }

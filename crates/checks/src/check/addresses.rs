@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use itertools::Itertools;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::context::{Context, TestedAddresses, UsedAddresses};
+use crate::context::{Context, RequestFailure, TestedAddresses, UsedAddresses};
 use baoctl_bao::{Health, Node};
 use baoctl_core::event::Event;
 use baoctl_core::model::{CheckStatus, Finding, counted};
@@ -18,6 +18,8 @@ const ID: &str = "raft-addresses";
 const SETTLING: Duration = Duration::from_secs(15);
 /// Time for one request.
 const REQUEST_LIMIT: Duration = Duration::from_secs(10);
+/// Lines of a log that cover a member's last try to change its labels.
+const LOG_LINES: usize = 100;
 const BY_HAND: &str = "try it from a client";
 
 /// The occasion of a test.
@@ -38,14 +40,15 @@ enum EndpointState {
     Standby,
     /// It does not serve. The text follows its name.
     Failed(String),
+    /// It is unsealed, and fails the request of a client.
+    FailsRequests(RequestFailure),
     /// It was not asked, for this reason.
     Untested(String),
 }
 
 /// Tests today's addresses and those that were `used`, and shows the findings.
 ///
-/// Only a Service with clients and without an endpoint is a failure: other checks fail for a member
-/// that does not serve.
+/// A member that is down or sealed is no failure here: other checks fail for that.
 pub async fn test_addresses(
     ctx: &Context,
     used: &UsedAddresses,
@@ -66,7 +69,7 @@ pub async fn test_addresses(
         sleep(Duration::from_millis(500)).await;
     }
     for finding in found.values_mut() {
-        if occasion == AddressTest::Preflight && finding.status == CheckStatus::Fail {
+        if occasion == AddressTest::Preflight && finding.status != CheckStatus::Pass {
             finding.status = CheckStatus::Warn;
         }
         ctx.observer.observe(&Event::Check(finding.clone()));
@@ -90,8 +93,7 @@ async fn test_remaining(
                 .map(String::as_str)
                 .chain(["each new address"])
             {
-                let untested =
-                    Finding::warn(ID, format!("{name} was not tested: {error}"), BY_HAND);
+                let untested = describe_untested(format!("{name} was not tested: {error}"));
                 found.entry(name.to_owned()).or_insert(untested);
             }
             return error.is_transient();
@@ -125,16 +127,25 @@ async fn test_remaining(
     may_heal
 }
 
+fn describe_untested(message: String) -> Finding {
+    Finding {
+        status: CheckStatus::Unchecked,
+        ..Finding::warn(ID, message, BY_HAND)
+    }
+}
+
 /// Asks each endpoint once, also if it is behind several addresses.
 async fn ask_endpoints(ctx: &Context, all: &[ClientAddress]) -> BTreeMap<String, EndpointState> {
     let endpoints = all.iter().flat_map(|it| &it.endpoints);
     let asked: Vec<_> = endpoints
         .unique_by(|it| &it.name)
-        .map(ask_endpoint)
+        .map(|it| ask_endpoint(ctx, it))
         .collect();
     let mut states = BTreeMap::from_iter(join_all(asked).await);
     // A standby still names a leader that is lost. That of a host is on another machine.
-    let has_leader = states.values().any(|it| *it == EndpointState::Active);
+    let has_leader = states
+        .values()
+        .any(|it| matches!(it, EndpointState::Active | EndpointState::FailsRequests(_)));
     if !has_leader && !ctx.platform.stops_sealed_source() {
         for state in states
             .values_mut()
@@ -146,10 +157,15 @@ async fn ask_endpoints(ctx: &Context, all: &[ClientAddress]) -> BTreeMap<String,
     states
 }
 
-async fn ask_endpoint(endpoint: &Endpoint) -> (String, EndpointState) {
+async fn ask_endpoint(ctx: &Context, endpoint: &Endpoint) -> (String, EndpointState) {
     let state = match &endpoint.node {
         Err(why) => EndpointState::Untested(why.clone()),
         Ok(node) => match timeout(REQUEST_LIMIT, read_state(node.as_ref())).await {
+            Ok(Ok(state @ (EndpointState::Active | EndpointState::Standby))) => {
+                let answer = Box::pin(ctx.try_request(node.as_ref())).await;
+                let failure = answer.find_failure().cloned();
+                failure.map_or(state, EndpointState::FailsRequests)
+            }
             Ok(Ok(state)) => state,
             Ok(Err(error)) => EndpointState::Failed(format!("does not answer ({error})")),
             Err(_) => EndpointState::Failed("does not answer".to_owned()),
@@ -180,10 +196,17 @@ async fn test_address(
 ) -> Finding {
     let (name, count) = (&address.name, address.endpoints.len());
     let (mut failed, mut untested) = (Vec::new(), Vec::new());
-    for Endpoint { name, .. } in &address.endpoints {
-        match &states[name] {
-            EndpointState::Failed(why) => failed.push(format!("{name} {why}")),
-            EndpointState::Untested(why) => untested.push(format!("{name}: {why}")),
+    for Endpoint { name: member, .. } in &address.endpoints {
+        match &states[member] {
+            EndpointState::Failed(why) => failed.push(format!("{member} {why}")),
+            EndpointState::Untested(why) => untested.push(format!("{member}: {why}")),
+            EndpointState::FailsRequests(failure) => {
+                let message = format!("{name} leads to {member}, which {failure}");
+                return Finding::fail(ID, message, failure.describe_task());
+            }
+            EndpointState::Standby if address.role == AddressRole::Leader => {
+                return describe_stale_label(ctx, name, member).await;
+            }
             EndpointState::Active | EndpointState::Standby => {}
         }
     }
@@ -200,8 +223,7 @@ async fn test_address(
         );
     }
     if !untested.is_empty() {
-        let message = format!("{name} was not tested: {}", untested.join("; "));
-        return Finding::warn(ID, message, BY_HAND);
+        return describe_untested(format!("{name} was not tested: {}", untested.join("; ")));
     }
     if let Some((service, port)) = &address.service {
         if count == 0 {
@@ -222,11 +244,8 @@ async fn test_address(
         };
         if let Some(why) = why {
             let hint = format!("{BY_HAND}: a network policy may stop only the members");
-            return Finding::warn(
-                ID,
-                format!("a request from {from} to {name} failed: {why}"),
-                hint,
-            );
+            let message = format!("a request from {from} to {name} failed: {why}");
+            return describe_untested(message).with_hint(hint);
         }
     }
     let members = address.endpoints.iter().map(|it| &it.name).join(", ");
@@ -234,6 +253,16 @@ async fn test_address(
         ID,
         format!("{name} leads to an unsealed member at each endpoint: {members}"),
     )
+}
+
+/// Describes an address of the leader that leads to a standby, with that member's own reason.
+async fn describe_stale_label(ctx: &Context, name: &str, member: &str) -> Finding {
+    let log = ctx.read_log(member, LOG_LINES).await;
+    let reason = log.iter().rfind(|it| it.contains("service_registration"));
+    let reason = reason.map_or_default(|it| format!(". Its log: {}", it.trim()));
+    let hint = "a member sets the label of the leader on its own pod: allow it that change";
+    let message = format!("{name} is for the leader, and leads to the standby {member}{reason}");
+    Finding::fail(ID, message, hint)
 }
 
 async fn describe_empty_service(ctx: &Context, address: &ClientAddress, service: &str) -> Finding {

@@ -5,9 +5,21 @@ use std::path::Path;
 use super::SnapshotFile;
 use super::snapshot_keys::open_keyring_of;
 use crate::context::{Keys, Result, describe_damage};
+use baoctl_core::model::Finding;
 use baoctl_storage::SnapshotReader;
 use baoctl_storage::barrier::contents::SnapshotContents;
 use baoctl_storage::barrier::{Barrier, BarrierError};
+
+const OTHER_SHARES: &str = "the shares do not open its data: give today's with --keys-file";
+
+/// The result of decrypting each entry.
+pub enum EntryTest {
+    Sound,
+    /// No damage was found, but this finding names entries that the keys do not open.
+    Partial(Finding),
+    /// No member may get this data as it is, for this reason.
+    Flawed(String),
+}
 
 /// Returns why no member may get this data, and the damaged entries that a cluster can do without.
 ///
@@ -17,25 +29,32 @@ pub fn list_damage(
     keys: &Keys,
     of_seal: Option<Barrier>,
 ) -> Result<(Option<String>, Vec<String>)> {
+    Ok(match decrypt_entries(snapshot, keys, of_seal)? {
+        None => (Some(OTHER_SHARES.to_owned()), Vec::new()),
+        Some(found) if found.has_vital_damage() => {
+            (Some(describe_damage(&found.damaged)), Vec::new())
+        }
+        Some(found) => (None, found.damaged),
+    })
+}
+
+/// Decrypts each entry; `None` if the shares do not open the data.
+fn decrypt_entries(
+    snapshot: &Path,
+    keys: &Keys,
+    of_seal: Option<Barrier>,
+) -> Result<Option<SnapshotContents>> {
     let opened = match of_seal {
         Some(barrier) => Ok(barrier),
         None => open_keyring_of(snapshot, keys)?,
     };
-    let found = match opened {
+    Ok(match opened {
         Err(BarrierError::UnknownFormat(_)) => {
             SnapshotReader::open(snapshot)?.for_each(|_, _| Ok(()))?;
-            SnapshotContents::default()
+            Some(SnapshotContents::default())
         }
-        Err(_) => {
-            let why = "the shares do not open its data: give today's with --keys-file";
-            return Ok((Some(why.to_owned()), Vec::new()));
-        }
-        Ok(barrier) => SnapshotContents::read(snapshot, &barrier)?,
-    };
-    Ok(if found.has_vital_damage() {
-        (Some(describe_damage(&found.damaged)), Vec::new())
-    } else {
-        (None, found.damaged)
+        Err(_) => None,
+        Ok(barrier) => Some(SnapshotContents::read(snapshot, &barrier)?),
     })
 }
 
@@ -47,7 +66,21 @@ impl SnapshotFile {
 
     /// Says the same, and decrypts data with auto-unseal by the data keys `of_seal`.
     pub fn find_flaw_with(&self, keys: &Keys, of_seal: Option<Barrier>) -> Result<Option<String>> {
-        let (flaw, damaged) = list_damage(&self.path, keys, of_seal)?;
-        Ok(flaw.or_else(|| (!damaged.is_empty()).then(|| describe_damage(&damaged))))
+        Ok(match self.test_entries(keys, of_seal)? {
+            EntryTest::Flawed(flaw) => Some(flaw),
+            EntryTest::Sound | EntryTest::Partial(_) => None,
+        })
+    }
+
+    /// Decrypts each entry with the shares, or with the data keys `of_seal`.
+    pub fn test_entries(&self, keys: &Keys, of_seal: Option<Barrier>) -> Result<EntryTest> {
+        Ok(match decrypt_entries(&self.path, keys, of_seal)? {
+            None => EntryTest::Flawed(OTHER_SHARES.to_owned()),
+            Some(found) if !found.damaged.is_empty() => {
+                EntryTest::Flawed(describe_damage(&found.damaged))
+            }
+            Some(found) => Self::describe_sealed_namespaces(&found)
+                .map_or(EntryTest::Sound, EntryTest::Partial),
+        })
     }
 }

@@ -1,6 +1,7 @@
 //! Checks if a cluster on Raft is healthy. Nothing changes, and no server starts.
 //!
 //! A check fails if clients or the data are affected now. It warns of what a later fault would cost.
+//! One that could not be made does neither.
 
 mod audit;
 mod members;
@@ -20,12 +21,13 @@ use crate::context::{
 };
 use baoctl_bao::{SealStatus, read_shares};
 use baoctl_core::event::Level;
-use baoctl_core::model::{CheckStatus, Finding, StorageKind, counted, parse_version};
+use baoctl_core::model::{CheckStatus, Finding, StorageKind, Verdict, counted, parse_version};
 use baoctl_platform::SecretName;
 
 /// The files of a server hold its data, the log of it and free pages: up to this many times the data.
 const USUAL_GROWTH: u64 = 4;
 
+const AUDIT_VOLUMES: &str = "raft-audit";
 const MOUNTS: &str = "server-mounts";
 const STORE: &str = "space-store";
 const STORE_ENTRIES: &str = "raft-entries";
@@ -43,7 +45,8 @@ pub struct HealthCheck<'a> {
 /// The result of a health check.
 pub struct HealthReport {
     pub findings: Vec<Finding>,
-    pub is_served: bool,
+    /// True if a member leads, and has failed no request.
+    pub has_working_leader: bool,
     /// What the members would load at their next start, and do not run with.
     pub unloaded: Vec<String>,
     /// The repair of a broken cluster, or the commands that improve a healthy one.
@@ -103,17 +106,40 @@ async fn has_data_on_raft(ctx: &Context) -> Result<bool> {
 }
 
 impl HealthCheck<'_> {
+    /// The trial of a configuration that no member has loaded.
+    pub const NEXT_START: &'static str = "server-next-start";
+    /// The checks that need the keys of the data, or a scratch server. `--skip-entries` does without them.
+    pub const ENTRY_CHECKS: [&'static str; 5] = [
+        super::KEYS_SNAPSHOT,
+        STORE_ENTRIES,
+        super::DECRYPTS,
+        super::snapshot_contents::NAMESPACES,
+        Self::NEXT_START,
+    ];
+
     /// Says whether clients are served, and makes every check that this leaves possible.
     pub async fn run(&self) -> Result<HealthReport> {
         let (ctx, mut found) = (self.ctx, Findings::new(self.ctx.observer.clone()));
         let keys = self.read_keys().await?;
         let members = self.observe_members(&keys, FOLLOW_LIMIT).await?;
-        let is_served = members.situation.is_served;
-        ctx.note(
-            if is_served { Level::Info } else { Level::Warn },
-            &members.situation.verdict,
-        );
+        let situation = &members.situation;
+        let has_working_leader = situation.has_working_leader();
+        let level = match situation.is_served() {
+            Some(true) => Level::Info,
+            _ => Level::Warn,
+        };
+        ctx.note(level, &situation.verdict);
         self.check_members(&members, &mut found)?;
+        if has_working_leader {
+            let member = situation.leader.clone().map_or_else(|| ctx.first(), Ok)?;
+            found.add(situation.answer.judge(&member));
+        } else if situation.has_leader {
+            // It names the volume of each log, and its room.
+            let around = ctx.platform.inspect_guard_rails(&[]).await;
+            let mut around = found.or_unknown(AUDIT_VOLUMES, around).unwrap_or_default();
+            around.retain(|it| it.id == AUDIT_VOLUMES);
+            found.extend(around);
+        }
         if let Some(platform) = ctx.platform.surroundings() {
             found.extend(platform.inspect_initializers().await);
         }
@@ -127,18 +153,18 @@ impl HealthCheck<'_> {
             .await;
         }
         let (mut next, mut unloaded) = (Vec::new(), Vec::new());
-        if is_served {
+        if has_working_leader {
             unloaded = self
                 .check_unloaded(&members.list_serving(), &mut found)
                 .await;
             next = self.check_served(&members, keys, &mut found).await?;
         }
-        next.retain(|_| found.list.iter().all(|it| it.status != CheckStatus::Fail));
+        next.retain(|_| !Verdict::of(&found.list, &[]).has_failure());
         next.extend(self.suggest_repair(&members, &found));
         next.extend(self.suggest_restore(&members));
         Ok(HealthReport {
             findings: found.list,
-            is_served,
+            has_working_leader,
             unloaded,
             next,
         })
@@ -153,10 +179,9 @@ impl HealthCheck<'_> {
     ) -> Result<Vec<NextStep>> {
         let (ctx, serving) = (self.ctx, members.list_serving());
         if let Err(error) = ctx.platform.volume(&ctx.first()?).await {
-            let why =
-                format!("not checked if a volume has data that has not moved to Raft: {error}");
+            let why = format!("whether a volume has data that has not moved to Raft: {error}");
             let hint = "if secrets are missing: `baoctl docs rescue`";
-            found.warn("data-left-behind", why, hint);
+            found.add(Finding::unchecked("data-left-behind", why).with_hint(hint));
         }
         let Some((_, status)) = serving.first() else {
             return Ok(Vec::new());
@@ -197,7 +222,7 @@ impl HealthCheck<'_> {
             let mut around = platform.inspect_health(&land, &schedule).await?;
             // That check knows only the stanzas.
             around.retain(|it| {
-                is_audit_loaded || it.id != "raft-audit" || it.status != CheckStatus::Pass
+                is_audit_loaded || it.id != AUDIT_VOLUMES || it.status != CheckStatus::Pass
             });
             found.extend(around);
         } else if let Some(timer) = scheduler.and_then(|it| it.check_timer(&first, &schedule)) {
@@ -353,7 +378,7 @@ fn judge_space(member: &str, free: u64, data: u64) -> Finding {
         Finding::warn(id, why, hint)
     } else if data == 0 {
         let why = found + ", and the size of its data is unknown";
-        Finding::warn(id, why, "give a token that may read snapshots")
+        Finding::unchecked(id, why).with_hint("give a token that may read snapshots")
     } else {
         Finding::pass(id, found)
     }
@@ -379,7 +404,7 @@ mod tests {
 
     #[test]
     fn volume_needs_room_for_a_second_copy_of_the_store() {
-        assert_eq!(judge_space("a", 1 << 30, 0).status, CheckStatus::Warn);
+        assert_eq!(judge_space("a", 1 << 30, 0).status, CheckStatus::Unchecked);
         let status = |free: u64| judge_space("a", free << 20, 100 << 20).status;
         assert_eq!(
             [63, 263, 264].map(status),

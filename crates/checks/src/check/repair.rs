@@ -95,6 +95,8 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
         findings.warn("raft-leader", "no member of this target leads", hint);
     }
     if let Some(keys) = keys {
+        // One that fails requests cannot judge a token.
+        let leader = leader.filter(|_| situation.has_working_leader());
         check_token(ctx, leader, &keys, findings).await?;
     }
     Ok(Some(cluster.into_source()))
@@ -257,6 +259,9 @@ fn check_situation(ctx: &Context, situation: &Situation, findings: &mut Findings
                     format!("the run undoes that: {call}"),
                 );
             }
+            (Problem::FailsRequests { .. }, None) => {
+                findings.warn(id, fault.to_string(), "the run restarts it");
+            }
             // The run tests the ports again, once each member is unsealed and listens.
             (Problem::ClosedPort { .. }, Some(task)) => findings.warn(id, fault.to_string(), task),
             (_, Some(task)) => findings.fail(id, fault.to_string(), task),
@@ -270,7 +275,7 @@ fn check_given_backup(ctx: &Context, situation: &Situation, findings: &mut Findi
         return;
     };
     let name = file.display();
-    if situation.is_served && ctx.inputs.cluster_address.is_none() {
+    if situation.has_leader && ctx.inputs.cluster_address.is_none() {
         findings.remedy = Some(Remedy::RepairPlainly);
         let hint = "leave out --from-backup: it is only for a lost quorum";
         findings.fail(

@@ -12,7 +12,7 @@ use super::keys::{TOKEN, check_keys};
 use super::{Findings, next_start, other_cluster, reachable, stopped_server};
 use crate::context::{Context, OtherCluster, Result, SourceServer, observe_source_server};
 use baoctl_bao::SealStatus;
-use baoctl_core::model::StorageKind;
+use baoctl_core::model::{Finding, StorageKind};
 
 /// Returns the server's status if its keys can be used. One that is sealed has to be moved as it is.
 ///
@@ -39,12 +39,11 @@ pub(super) async fn check(
     findings.pass("server-unsealed", format!("{first} is unsealed"));
     check_version(ctx, findings, &status).await?;
     if ctx.lacks_token().await? {
-        findings.warn(
-            TOKEN,
-            "there is no token. The run compares each entry before the new server starts, but not the mounts, the voters and \
-             their entries afterwards. It stops the source instead of sealing it, which may take longer",
-            "set BAO_TOKEN, or run `bao login`: `baoctl docs keys` says which rights the token needs",
-        );
+        let why = "there is no token. The run compares each entry before the new server starts, but not the mounts, the \
+                   voters and their entries afterwards. It stops the source instead of sealing it, which may take longer";
+        let hint = "set BAO_TOKEN, or run `bao login`: `baoctl docs keys` says which rights the token needs. Without one, \
+                    the run ends with exit code 0 only with --accept keys-token";
+        findings.add(Finding::unchecked(TOKEN, why).with_hint(hint));
         next_start::check_logs(ctx, &first, &[].into(), findings).await?;
         return Ok(Some(status));
     }

@@ -7,14 +7,23 @@ use crate::context::{
     CheckedContents, Context, DataOrigin, Remedy, Result, UNSEAL_NAMESPACE, blocking,
     describe_damage, name_all,
 };
-use baoctl_core::model::CheckStatus;
+use baoctl_core::model::Finding;
 use baoctl_storage::barrier::Barrier;
 use baoctl_storage::barrier::contents::SnapshotContents;
 
 /// The check that each entry decrypts.
 pub const DECRYPTS: &str = "snapshot-decrypts";
+/// The check of the entries that the data keys do not open.
+pub(super) const NAMESPACES: &str = "snapshot-namespaces";
 
 impl SnapshotFile {
+    /// Names the namespaces whose entries were not decrypted, if there are any.
+    pub fn describe_sealed_namespaces(found: &SnapshotContents) -> Option<Finding> {
+        let why = name_all("the namespaces with a seal of their own", &found.sealed)?;
+        let hint = format!("a restore brings them back sealed, and {UNSEAL_NAMESPACE}");
+        Some(Finding::unchecked(NAMESPACES, why).with_hint(hint))
+    }
+
     /// Checks that each entry decrypts, and that this version has the plugin of each mount.
     ///
     /// For a restore it checks the token too.
@@ -51,11 +60,7 @@ impl SnapshotFile {
             let hint = "use another snapshot. To restore this one without what is damaged, give `restore` the flag --lose-entries";
             findings.fail(DECRYPTS, why, hint);
         }
-        let closed = "not decrypted: the namespaces with a seal of their own";
-        if let Some(why) = name_all(closed, &found.sealed) {
-            let hint = format!("a restore brings them back sealed, and {UNSEAL_NAMESPACE}");
-            findings.warn("snapshot-namespaces", why, hint);
-        }
+        findings.add_as(NAMESPACES, Self::describe_sealed_namespaces(&found));
         if !is_of_target && found.sealed.is_empty() {
             let is_owned = |prefix: &str| found.mounts.iter().any(|it| it.prefix == prefix);
             warn_of_unowned(&self.statistics.inventory.list_unowned(is_owned), findings);
@@ -75,7 +80,7 @@ impl SnapshotFile {
         })
     }
 
-    /// Makes those checks outside the preflight. Also returns true if none has warned.
+    /// Makes those checks outside the preflight. Also returns their findings.
     ///
     /// One that fails is an error.
     pub async fn require_contents(
@@ -83,16 +88,13 @@ impl SnapshotFile {
         ctx: &Context,
         barrier: &Barrier,
         version: &str,
-    ) -> Result<(CheckedContents, bool)> {
+    ) -> Result<(CheckedContents, Vec<Finding>)> {
         let mut findings = Findings::new(ctx.observer.clone());
         let checked = self
             .check_contents(ctx, barrier, version, &mut findings)
             .await?;
-        let has_passed = findings
-            .list
-            .iter()
-            .all(|it| it.status == CheckStatus::Pass);
+        let list = findings.list.clone();
         super::require_no_failure(findings)?;
-        Ok((checked, has_passed))
+        Ok((checked, list))
     }
 }

@@ -33,7 +33,7 @@ pub async fn find_way_past_data(ctx: &Context, file: &Path) -> Option<(String, S
     if is_on_raft && !situation.is_only_sealed() {
         repair = format!("{repair} --from-backup {}", quote(&file.to_string_lossy()));
     }
-    (!situation.is_served).then_some((situation.verdict, repair))
+    (!situation.has_working_leader()).then_some((situation.verdict, repair))
 }
 
 /// Refuses a snapshot if a cleanup would later remove the only copy of newer writes.

@@ -43,14 +43,16 @@ impl AutoSeal {
         if has("compare-configuration") && fact::<MatchingConfiguration>(state).is_none() {
             names.push("mounts, auth methods, policies and audit devices, as the API shows them");
         }
-        // A repair lists the voters itself, and has nothing to compare a single one with.
-        if has("compare-entries")
-            && !has("rejoin-members")
-            && fact::<EntryComparison>(state).is_none()
-        {
+        if Self::has_left_out_members(state, has) {
             names.push("the entries of each member after its start, and the list of voters");
         }
         (!names.is_empty()).then(|| names.join("; "))
+    }
+
+    /// True if a finished run has not compared the members after their start.
+    pub fn has_left_out_members(state: &State, has: impl Fn(&str) -> bool) -> bool {
+        // A repair lists the voters itself, and has nothing to compare a single one with.
+        has("compare-entries") && !has("rejoin-members") && fact::<EntryComparison>(state).is_none()
     }
 }
 

@@ -64,10 +64,12 @@ pub async fn observe_member_health(
 /// Asks Raft itself whether it knows a leader; `None` if this token or this standby does not tell.
 ///
 /// `sys/leader` still names a leader that is lost, and a leader that was unsealed twice stays
-/// active without a quorum: see [`super::unseals`].
+/// active without a quorum: see [`super::unseals`]. A server that fails the call itself, for example
+/// on a full audit volume, says nothing of Raft.
 pub async fn ask_quorum(node: &dyn Node, token: &SecretString) -> Option<bool> {
     match node.raft_configuration(token).await {
         Ok(peers) => Some(peers.servers.iter().any(|it| it.leader)),
+        Err(error) if error.status() == Some(500) && !error.is_transient() => None,
         Err(error) => error.is_failure_of_server().then_some(false),
     }
 }

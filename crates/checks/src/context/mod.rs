@@ -3,6 +3,7 @@
 mod addresses;
 mod auto_seal;
 mod backups;
+mod client_request;
 mod cluster_address;
 mod configuration;
 mod contents;
@@ -46,6 +47,7 @@ pub use addresses::{TestedAddresses, UsedAddresses};
 pub use auto_seal::{AutoSeal, AwaitedPromotion};
 pub use backups::{BACKUP_SNAPSHOT, KnownBackup, MEMBER_STORES, RETURN_POINT};
 pub use baoctl_core::model::Remedy;
+pub use client_request::{CLIENT_REQUEST, ClientAnswer, RequestFailure};
 pub use cluster_address::{ClusterAddress, connect_cluster};
 pub use configuration::{read_namespaces, read_namespaces_with, read_tables};
 pub use contents::CheckedContents;

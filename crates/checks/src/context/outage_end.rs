@@ -42,7 +42,8 @@ impl Context {
         let wait = async {
             loop {
                 if let Ok(mut all) = self.platform.list_addresses().await {
-                    all.retain(|it| it.role == AddressRole::Cluster && used.0.contains(&it.name));
+                    all.retain(|it| matches!(it.role, AddressRole::Cluster | AddressRole::Leader));
+                    all.retain(|it| used.0.contains(&it.name));
                     all.retain(|it| it.endpoints.is_empty());
                     if all.is_empty() {
                         return;

@@ -12,6 +12,9 @@ pub struct ScheduleTask(pub Option<Remark>);
 pub struct TriedSchedule {
     pub summary: String,
     pub is_verified: bool,
+    /// The checks of its snapshot that have warned, or could not be made.
+    #[serde(default)]
+    pub unpassed: Vec<String>,
 }
 
 /// The branch with its objects; `None` if Git has them.

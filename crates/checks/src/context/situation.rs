@@ -15,16 +15,18 @@ pub(crate) use self::fault::SPARE_BYTES;
 pub use self::fault::{Cure, Fault, Problem};
 use self::kept_cluster::{KeptCluster, has_data};
 use super::survey::{MemberSurvey, ProcessState, Survey};
-use super::{Error, Remedy, Result, format_gone};
+use super::{ClientAnswer, Error, Remedy, Result, format_gone};
 use baoctl_core::model::quote;
 
 /// What a survey means.
 #[derive(Debug, Clone, Default)]
 pub struct Situation {
-    /// True if a server takes the writes of clients, on the data that is meant.
-    pub is_served: bool,
+    /// True if a server leads on the data that is meant, here or on another machine.
+    pub has_leader: bool,
     /// The member of the target that does.
     pub leader: Option<String>,
+    /// What a client gets from that leader.
+    pub answer: ClientAnswer,
     /// The cluster whose data stays.
     pub cluster_id: Option<String>,
     /// One sentence that says whether clients are served, and if not, why.
@@ -40,16 +42,22 @@ pub struct Situation {
 pub fn diagnose(survey: &Survey, gone: &[String]) -> Situation {
     let cluster = KeptCluster::choose(survey, gone);
     let leader = cluster.choose_leader();
-    let is_served = leader.is_some() || cluster.has_leader_elsewhere();
+    let has_leader = leader.is_some() || cluster.has_leader_elsewhere();
+    // A standby passes the request to the leader on another machine.
+    let mut standbys = survey
+        .members
+        .iter()
+        .filter(|it| it.is_on_raft() && !cluster.is_stray(it));
+    let asked = leader.or_else(|| standbys.next().filter(|_| has_leader));
     let set_back = survey.set_back.clone().map(Problem::SetBack);
     let mut faults = Vec::from_iter(set_back.map(|it| Fault::new("the release", "", it)));
     for member in &survey.members {
-        let own = cluster.find_problem(member, leader, is_served);
+        let own = cluster.find_problem(member, leader, has_leader);
         let free = member
             .free_bytes
             .filter(|it| own.is_some() && *it < SPARE_BYTES);
         let is_newer = |it: &Problem| matches!(it, Problem::NewerData { .. });
-        let newer = (!is_served && !faults.iter().any(|it| is_newer(&it.problem)))
+        let newer = (!has_leader && !faults.iter().any(|it| is_newer(&it.problem)))
             .then(|| cluster.find_newer_data(member));
         let problems = [own, free.map(Problem::FullVolume), newer.flatten()].into_iter();
         faults.extend(
@@ -69,13 +77,14 @@ pub fn diagnose(survey: &Survey, gone: &[String]) -> Situation {
         .filter(|it| has_data(it) && !cluster.is_stray(it));
     let doubtful = own.filter(|_| has_strays && !is_certain && survey.named_cluster.is_none());
     let mut found = Situation {
-        is_served,
+        has_leader,
+        answer: asked.map_or_default(|it| it.answer.clone()),
         leader: leader.map(|it| it.member.clone()),
         cluster_id: cluster.id.cloned(),
         doubtful: doubtful.map(|it| it.name.clone()).collect(),
         restore: survey
             .format_restore()
-            .filter(|_| !survey.is_partial && !is_served),
+            .filter(|_| !survey.is_partial && !has_leader),
         faults,
         verdict: String::new(),
     };
@@ -149,9 +158,22 @@ impl Situation {
         faults.map(|it| it.name.as_str()).collect()
     }
 
+    /// Returns whether clients are served; `None` if a member leads or may lead, and no request has shown it.
+    pub fn is_served(&self) -> Option<bool> {
+        if self.has_leader {
+            return self.answer.is_served();
+        }
+        (!self.may_be_served()).then_some(false)
+    }
+
+    /// True if a member leads, and has failed no request.
+    pub const fn has_working_leader(&self) -> bool {
+        self.has_leader && self.answer.find_failure().is_none()
+    }
+
     /// True if no leader was seen, but a member that cannot be asked may be one.
     pub(crate) fn may_be_served(&self) -> bool {
-        !self.is_served && self.faults.iter().any(|it| it.problem.is_unknown())
+        !self.has_leader && self.faults.iter().any(|it| it.problem.is_unknown())
     }
 
     /// True if only a snapshot can have the data.
@@ -218,20 +240,27 @@ impl Situation {
             .iter()
             .filter(|it| it.problem.misleads_clients(survey, it));
         let misleading = misleading.map(Fault::to_string).join("; ");
-        let but = (!misleading.is_empty()).then(|| format!(", but {misleading}"));
+        let describe = |state: &str, served: String| {
+            let verdict = self.answer.describe(state, served);
+            match self.answer {
+                ClientAnswer::Failed(_) => verdict,
+                _ if misleading.is_empty() => verdict,
+                ClientAnswer::Served => format!("{verdict}, but {misleading}"),
+                _ => format!("{verdict}; {misleading}"),
+            }
+        };
         let is_old_server = |it: &&MemberSurvey| {
             it.process == ProcessState::Active && it.find_old_storage().is_some()
         };
         let old = survey.members.iter().find(is_old_server);
         match (leader, old) {
-            (Some(leader), _) => format!(
-                "clients are served: {} leads{}",
-                leader.name,
-                but.unwrap_or_default()
-            ),
-            _ if self.is_served => format!(
-                "clients are served by a leader on another machine{}",
-                but.unwrap_or_default()
+            (Some(leader), _) => {
+                let state = format!("{} leads", leader.name);
+                describe(&state, format!("clients are served: {state}"))
+            }
+            _ if self.has_leader => describe(
+                "this server follows a leader on another machine",
+                "clients are served by a leader on another machine".to_owned(),
             ),
             (None, Some(old)) => {
                 let storage = old.find_old_storage().unwrap_or_default();
@@ -241,7 +270,10 @@ impl Situation {
                         "clients get old data: {name} answers from {storage} storage, as the release was set back by {}",
                         plan.cause
                     ),
-                    None => format!("clients are served by {name}, from {storage} storage"),
+                    None => old.answer.describe(
+                        &format!("{name} is active on {storage} storage"),
+                        format!("clients are served by {name}, from {storage} storage"),
+                    ),
                 }
             }
             (None, None) => {

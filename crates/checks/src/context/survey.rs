@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::observe::FOLLOW_LIMIT;
 pub use self::set_back::{find_set_back, is_set_back};
+use super::ClientAnswer;
 use baoctl_bao::{RaftServer, SealStatus, VoterState};
 use baoctl_core::model::{StorageKind, fits_tag, strip_scheme};
 use baoctl_platform::ReturnToRaft;
@@ -71,6 +72,8 @@ pub struct MemberSurvey {
     pub index: Option<u64>,
     /// True if Raft on this member knows a leader. It needs a token.
     pub has_quorum: Option<bool>,
+    /// What a client gets from it, if it is unsealed.
+    pub answer: ClientAnswer,
     /// True if it is active while Raft follows another member. It needs a token.
     pub(crate) is_false_leader: bool,
     /// True if it has reached the leader's Raft index in time.

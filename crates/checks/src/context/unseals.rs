@@ -47,7 +47,7 @@ impl RaftLog {
 }
 
 /// True if the server's own message starts like this. An audit log has the text of clients.
-fn has_message(line: &str, message: &str) -> bool {
+pub(super) fn has_message(line: &str, message: &str) -> bool {
     let is_json = line.starts_with('{');
     let own = line.split_once(if is_json { r#""@message":""# } else { ": " });
     own.is_some_and(|it| it.1.starts_with(message))

@@ -193,6 +193,8 @@ pub enum Service {
     OtherRelease,
     /// A cluster that had taken the source's place.
     OtherCluster,
+    /// Any member of a cluster that may be broken, or none: only a survey tells.
+    AnyMember,
     /// The members, on Raft.
     Raft,
 }

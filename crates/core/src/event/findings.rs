@@ -39,7 +39,7 @@ impl Findings {
 
     pub fn add(&mut self, mut finding: Finding) {
         let Finding { id, hint, .. } = &finding;
-        if finding.status == CheckStatus::Warn && self.open_risks.contains(&id.as_str()) {
+        if finding.status.is_warning() && self.open_risks.contains(&id.as_str()) {
             let hint = format!("{hint}. To continue all the same, add --accept {id}");
             finding = Finding::fail(id, &finding.message, hint);
         }
@@ -62,12 +62,12 @@ impl Findings {
         }
     }
 
-    /// Adds the finding of a check under this identifier, or warns that it was not made.
+    /// Adds the finding of a check under this identifier, or says that it was not made.
     pub fn add_result(&mut self, id: &str, found: Result<Finding, impl Display>) {
         self.add_all(id, found.map(|it| vec![it]));
     }
 
-    /// Adds each finding of a check under this identifier, or warns that it was not made.
+    /// Adds each finding of a check under this identifier, or says that it was not made.
     pub fn add_all(&mut self, id: &str, found: Result<Vec<Finding>, impl Display>) {
         for finding in self.or_unknown(id, found).unwrap_or_default() {
             self.add_as(id, finding);
@@ -107,7 +107,7 @@ impl Findings {
             .ok()
     }
 
-    /// Returns the value of a result, or warns that the check was not made.
+    /// Returns the value of a result, or says that the check was not made.
     pub fn or_unknown<T>(&mut self, id: &str, result: Result<T, impl Display>) -> Option<T> {
         result
             .map_err(|it| self.add(Finding::unchecked(id, it)))

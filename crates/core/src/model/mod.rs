@@ -10,6 +10,7 @@ mod remedy;
 mod run;
 mod shell;
 mod target;
+mod verdict;
 
 pub use blocking::spawn_blocking;
 pub use cluster_address::{ClusterAddress, strip_scheme};
@@ -26,3 +27,4 @@ pub use shell::{kubectl, quote};
 pub use target::{
     StorageKind, Target, fits_tag, is_same_series, parse_version, read_version, without_build,
 };
+pub use verdict::{Verdict, format_accept};

@@ -73,7 +73,15 @@ impl Finding {
     /// A check that could not be made.
     pub fn unchecked(id: &str, why: impl std::fmt::Display) -> Self {
         let hint = "repeat the command. `baoctl docs policy` and `baoctl docs rbac` have the rights that it needs";
-        Self::warn(id, format!("not checked: {why}"), hint)
+        let message = format!("not checked: {why}");
+        Self::new(id, CheckStatus::Unchecked, message, hint.to_owned())
+    }
+
+    /// Gives it another hint.
+    #[must_use]
+    pub fn with_hint(self, hint: impl Into<String>) -> Self {
+        let hint = hint.into();
+        Self { hint, ..self }
     }
 
     /// Gives it another identifier, with the group of that.
@@ -104,8 +112,17 @@ pub enum CheckStatus {
     Warn,
     /// A run must not start.
     Fail,
+    /// The check could not be made. A run can start, but no command vouches for its subject.
+    Unchecked,
     /// The check does not apply.
     Skip,
+}
+
+impl CheckStatus {
+    /// True if a run starts, and its question names the finding.
+    pub const fn is_warning(self) -> bool {
+        matches!(self, Self::Warn | Self::Unchecked)
+    }
 }
 
 /// The result of an action.

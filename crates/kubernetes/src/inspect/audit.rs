@@ -4,7 +4,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::core::Request;
 use serde_json::Value;
 
-use super::{fail, pass, warn};
+use super::{GROUP, fail, pass, warn};
 use crate::KubernetesPlatform;
 use crate::api::client::call;
 use crate::api::exec::Shell;
@@ -33,7 +33,7 @@ fn judge_fullest(member: &str, mut volumes: Vec<(Option<u64>, String)>) -> Findi
     volumes.sort_by_key(|it| it.0.unwrap_or(u64::MAX));
     let problem = volumes.iter().find_map(|(percent, file)| match percent {
         Some(percent) => judge(*percent, file),
-        None => Some(warn_of_unknown_space(member, file)),
+        None => Some(describe_unknown_space(member, file)),
     });
     problem.unwrap_or_else(|| pass("the volumes of the audit logs have room"))
 }
@@ -69,7 +69,7 @@ pub(super) async fn check_audit_logs(
                     least = least.min(percent);
                     problems.extend(judge(percent, &format!("{file} of {member}")));
                 }
-                None => problems.push(warn_of_unknown_space(&member, file)),
+                None => problems.push(describe_unknown_space(&member, file)),
             }
         }
     }
@@ -81,11 +81,10 @@ pub(super) async fn check_audit_logs(
     Ok(problems)
 }
 
-fn warn_of_unknown_space(member: &str, file: &str) -> Finding {
-    warn(
-        format!("cannot examine the volume of {file} of {member}"),
-        "watch `kubelet_volume_stats_available_bytes` of its PVC",
-    )
+fn describe_unknown_space(member: &str, file: &str) -> Finding {
+    let why = format!("cannot examine the volume of {file} of {member}");
+    Finding::unchecked(GROUP, why)
+        .with_hint("watch `kubelet_volume_stats_available_bytes` of its PVC")
 }
 
 async fn audit_files(platform: &KubernetesPlatform) -> Result<Vec<String>> {
@@ -176,12 +175,12 @@ mod tests {
     }
 
     #[test]
-    fn volume_that_cannot_be_examined_warns_and_hides_no_full_one() {
+    fn volume_that_cannot_be_examined_is_named_and_hides_no_full_one() {
         let judge_all = |free: &[Option<u64>]| {
             let volumes = free.iter().map(|it| (*it, "/audit/log".to_owned()));
             judge_fullest("openbao-0", volumes.collect()).message
         };
-        assert!(judge_all(&[Some(90), None]).starts_with("cannot examine"));
+        assert!(judge_all(&[Some(90), None]).contains("cannot examine"));
         assert!(judge_all(&[None, Some(10), Some(1)]).ends_with(" 1 % left"));
         assert!(judge_all(&[Some(90)]).ends_with("have room"));
     }

@@ -37,10 +37,12 @@ impl KubernetesPlatform {
             let only = selector_of(&service).remove(POD_NAME);
             let role = if is_headless(&service) {
                 AddressRole::Members
-            } else if is_for_standbys(&service)
+            } else if selects_active(&service, "false")
                 || only.is_some_and(|it| it != self.layout.member(0))
             {
                 AddressRole::Standbys
+            } else if selects_active(&service, "true") {
+                AddressRole::Leader
             } else {
                 AddressRole::Cluster
             };
@@ -176,9 +178,10 @@ fn has_backend(spec: &Value, service: &str) -> bool {
     }
 }
 
-fn is_for_standbys(service: &Service) -> bool {
+/// True if it selects this value of the label by which a member says whether it leads.
+fn selects_active(service: &Service, wanted: &str) -> bool {
     let mut selector = service.spec.iter().flat_map(|it| &it.selector).flatten();
-    selector.any(|(name, value)| name.ends_with("-active") && value == "false")
+    selector.any(|(name, value)| name.ends_with("-active") && value == wanted)
 }
 
 #[cfg(test)]

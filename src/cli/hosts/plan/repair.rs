@@ -187,7 +187,7 @@ impl Planner<'_> {
         }
         let whole = self
             .judge_machines(gone)?
-            .filter(|it| it.is_served && it.faults.is_empty() && gone.is_empty());
+            .filter(|it| it.has_leader && it.faults.is_empty() && gone.is_empty());
         let note = whole.map(|it| format!("{}; next: {}", it.verdict, self.format("check")));
         self.notes.extend(note.clone());
         Ok(note.is_some())

@@ -68,7 +68,7 @@ impl KeepWrites {
             );
         }
         let unsealed = survey.members.iter().filter(|it| it.is_unsealed());
-        let serves = situation.is_served || unsealed.count() > voters / 2;
+        let serves = situation.has_working_leader() || unsealed.count() > voters / 2;
         if !serves && ctx.state.keeps_writes() {
             return Ok(false);
         }

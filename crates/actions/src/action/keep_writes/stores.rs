@@ -55,7 +55,7 @@ impl StoreSurvey {
         let is_moving = ctx.state.keeps_writes() && aside.any(|it| it.contains(&label));
         let (survey, situation) = survey_new_cluster(ctx).await?;
         let serving = survey.members.into_iter();
-        let serving = serving.filter(|it| situation.is_served && it.is_unsealed());
+        let serving = serving.filter(|it| situation.has_working_leader() && it.is_unsealed());
         let found = members.into_iter().zip(volumes);
         Ok(Self {
             with_files: found.filter(|it| it.1.raft_files).map(|it| it.0).collect(),

@@ -100,7 +100,10 @@ async fn add_faults(
             Problem::OtherId { stored, .. } => {
                 found.stored_ids.insert(name.clone(), stored.clone());
             }
-            Problem::Lags if !is_known => {
+            Problem::FailsRequests { .. } if situation.leader.as_ref() == Some(&fault.member) => {
+                bail!("{fault}, also after a restart of the leader");
+            }
+            Problem::Lags | Problem::FailsRequests { .. } if !is_known => {
                 let symptom = format!("{fault}, also after a restart");
                 let why = blame_follower(ctx, &fault.member, &symptom, armed).await?;
                 found.broken.insert(name, why.into());
@@ -283,6 +286,16 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
     stuck.retain(|it| !found.broken.contains_key(&it.name));
     for fault in &stuck {
         restart(ctx, &fault.member, &fault.to_string(), armed).await?;
+        if let Problem::FailsRequests {
+            failure: failure @ RequestFailure::AuditLog(_),
+            ..
+        } = &fault.problem
+        {
+            // It stays sealed meanwhile, or it might win the election.
+            let _ = await_leader(ctx).await;
+            let task = format!("{fault}: {}", failure.describe_task());
+            found.task.get_or_insert(task);
+        }
     }
     // A standby shows that it has the old seal only once it has won an election.
     let has_old_leader = ctx.find_coming_seal().is_some()
@@ -297,7 +310,7 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
     found.cluster_id.clone_from(&situation.cluster_id);
     for (member, name) in members.iter().zip(&found.members) {
         if found.broken.contains_key(name) {
-            check_volume(ctx, member, !situation.is_served && *member == members[0]).await?;
+            check_volume(ctx, member, !situation.has_leader && *member == members[0]).await?;
         }
     }
     blame_closed_members(ctx, &mut found).await?;
@@ -310,7 +323,7 @@ pub(super) async fn examine_members(ctx: &Context, armed: &Armed) -> Result<Outc
     let serving = situation
         .leader
         .as_ref()
-        .or(members.first().filter(|_| situation.is_served));
+        .or(members.first().filter(|_| situation.has_leader));
     let summary = if ctx.rewrites_cluster() && ctx.inputs.cluster_address.is_some() {
         found.rewrites_leader = true;
         "this server gets its data from another machine".to_owned()

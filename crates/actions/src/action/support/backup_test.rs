@@ -2,67 +2,80 @@
 
 use std::path::PathBuf;
 
+use itertools::Itertools;
+
 use super::opening::{read_file, save_member};
 use super::seal_opening::{NEEDS_ROOT, ScratchSeal, SealTrial};
 use crate::action::prelude::*;
 use baoctl_checks::check::{DECRYPTS, HealthCheck, judge_snapshot};
-use baoctl_core::event::Event;
+use baoctl_core::event::{Event, Findings};
 use baoctl_core::files::remove_file;
 use baoctl_core::model::{CheckStatus, Finding};
 
-/// Shows each check of a member's snapshot, and returns the worst result. Only one that passes is verified.
+/// The result of the test of a saved snapshot.
+pub struct TestedBackup {
+    pub has_failed: bool,
+    /// The checks that have warned, or could not be made.
+    pub unpassed: Vec<String>,
+}
+
+impl TestedBackup {
+    /// True if each check has passed.
+    pub const fn is_verified(&self) -> bool {
+        !self.has_failed && self.unpassed.is_empty()
+    }
+}
+
+/// Makes and shows each check of a member's snapshot.
 ///
-/// Without `armed`, a run may be using the scratch node that auto-unseal needs.
+/// Without `armed`, no scratch node starts, which auto-unseal needs.
 pub async fn verify_backup(
     ctx: &Context,
     path: PathBuf,
     (member, version): (&str, &str),
     keys: &Keys,
     armed: Option<&Armed>,
-) -> Result<CheckStatus> {
+) -> Result<TestedBackup> {
     let file = read_file(ctx, path).await?;
-    let finding = judge_snapshot(member, &file, keys, "`baoctl check`");
-    let of_keys = finding.status;
-    ctx.observer.observe(&Event::Check(finding));
-    let barrier = match of_keys {
-        CheckStatus::Fail => return Ok(of_keys),
-        _ if file.has_auto_seal() => {
-            let trial = ScratchSeal::new(armed).open(ctx, &file).await;
-            for finding in file
-                .find_old_seal_key()
-                .into_iter()
-                .chain(judge_trial(&trial))
-            {
-                ctx.observer.observe(&Event::Check(finding));
-            }
-            if matches!(trial, SealTrial::Fails(_)) {
-                return Ok(CheckStatus::Fail);
-            }
-            trial.into_barrier()
+    let mut found = Findings::new(ctx.observer.clone());
+    found.add(judge_snapshot(member, &file, keys, "`baoctl check`"));
+    let barrier = if found.list[0].status == CheckStatus::Fail {
+        None
+    } else if file.has_auto_seal() {
+        let trial = ScratchSeal::new(armed).open(ctx, &file).await;
+        // A restore takes the file, as long as the seal has that key.
+        if let Some(finding) = file.find_old_seal_key() {
+            ctx.observer.observe(&Event::Check(finding));
         }
-        _ => file.open(keys).ok().map(|it| it.barrier),
+        found.add_as(DECRYPTS, judge_trial(&trial));
+        trial.into_barrier()
+    } else {
+        file.open(keys).ok().map(|it| it.barrier)
     };
-    let Some(barrier) = barrier else {
-        return Ok(CheckStatus::Warn);
-    };
-    match file.require_contents(ctx, &barrier, version).await {
-        Ok((_, true)) => Ok(of_keys),
-        Ok((_, false)) => Ok(CheckStatus::Warn),
-        Err(Error::Preflight { .. }) => Ok(CheckStatus::Fail),
-        Err(error) => Err(error),
+    let mut all = found.list;
+    if let Some(barrier) = barrier {
+        match file.require_contents(ctx, &barrier, version).await {
+            Ok((_, more)) | Err(Error::Preflight { failed: more, .. }) => all.extend(more),
+            Err(error) => return Err(error),
+        }
     }
+    let unpassed = all.iter().filter(|it| it.status.is_warning());
+    Ok(TestedBackup {
+        has_failed: all.iter().any(|it| it.status == CheckStatus::Fail),
+        unpassed: unpassed.map(|it| it.id.clone()).unique().collect(),
+    })
 }
 
 /// Says why a trial of the seal has given no data keys.
 fn judge_trial(trial: &SealTrial) -> Option<Finding> {
-    let warn = |why: &str, hint| Finding::warn(DECRYPTS, format!("not checked: {why}"), hint);
+    let unchecked = |why: &str, hint| Finding::unchecked(DECRYPTS, why).with_hint(hint);
     Some(match trial {
         SealTrial::Opens(Some(_)) => return None,
-        SealTrial::Opens(None) => warn(
+        SealTrial::Opens(None) => unchecked(
             &format!("the seal opens the snapshot, but not its entries: {NEEDS_ROOT}"),
             "give them with --keys-file or --keys-command",
         ),
-        SealTrial::Untried(why) => warn(why, "correct that, and repeat the command"),
+        SealTrial::Untried(why) => unchecked(why, "correct that, and repeat the command"),
         SealTrial::Fails(why) => Finding::fail(DECRYPTS, why, "`baoctl check`"),
     })
 }
@@ -85,8 +98,8 @@ pub async fn check_sealed_entries(health: &HealthCheck<'_>, armed: &Armed) -> Re
                 }
             };
             let keys = keys.clone();
-            let flaw = blocking(move || file.find_flaw_with(&keys, Some(barrier))).await?;
-            Ok::<_, Error>(health.judge_entries(&member, flaw))
+            let tested = blocking(move || file.test_entries(&keys, Some(barrier))).await?;
+            Ok::<_, Error>(health.judge_entries(&member, tested))
         };
         let tested = test.await;
         remove_file(&ctx.file(CLUSTER_SNAPSHOT))?;

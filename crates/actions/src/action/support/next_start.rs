@@ -5,13 +5,14 @@ use super::opening::save_member;
 use super::rolling::await_spokesman;
 use super::trial::remove_scratch;
 use crate::action::prelude::*;
+use baoctl_checks::check::HealthCheck;
 use baoctl_core::files::remove_file;
 use baoctl_core::model::Finding;
 use baoctl_platform::ServerChange;
 use baoctl_platform::config::trial::is_left_out;
 use baoctl_storage::EntryFilter;
 
-const NEXT_START: &str = "server-next-start";
+const NEXT_START: &str = HealthCheck::NEXT_START;
 
 /// Opens a harmless copy of the data on a scratch server with the members' next configuration.
 ///
@@ -22,8 +23,8 @@ pub async fn check_next_start(
     armed: Option<&Armed>,
 ) -> Result<Finding> {
     let Some(armed) = armed else {
-        let why = "not checked: a run is unfinished, and may be using the scratch server";
-        return Ok(Finding::warn(NEXT_START, why, "check again after its end"));
+        let why = "a run is unfinished, and may be using the scratch server";
+        return Ok(Finding::unchecked(NEXT_START, why).with_hint("check again after its end"));
     };
     let doing = "opening a harmless copy on a scratch server with the changed configuration";
     ctx.note(Level::Info, doing);

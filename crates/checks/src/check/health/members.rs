@@ -36,7 +36,7 @@ impl Members {
             .iter()
             .filter(|it| it.member == member.member);
         let leads = self.situation.leader.as_ref() == Some(&member.member);
-        leads || self.situation.is_served && own.all(|it| it.problem.cure() == Cure::None)
+        leads || self.situation.has_leader && own.all(|it| it.problem.cure() == Cure::None)
     }
 
     /// True if the release is no longer configured for Raft.
@@ -92,6 +92,7 @@ impl HealthCheck<'_> {
                     platform.diagnosis_hint(&fault.member)
                 )
             }
+            (Problem::FailsRequests { .. }, _) => format!("`{repair}` restarts it"),
             (problem, _) if problem.cure() == Cure::GiveUp => {
                 format!("`{repair}` keeps a snapshot of its data, and lets it join the others")
             }
@@ -116,7 +117,9 @@ impl HealthCheck<'_> {
             );
             match fault.problem.cure() {
                 Cure::None => found.warn(id, fault.to_string(), hint),
-                _ if fault.problem.is_unknown() => found.fail(UNCHECKED, fault.to_string(), hint),
+                _ if fault.problem.is_unknown() => {
+                    found.add(Finding::unchecked(UNCHECKED, fault).with_hint(hint));
+                }
                 _ => found.fail(id, fault.to_string(), hint),
             }
         }
@@ -132,7 +135,7 @@ impl HealthCheck<'_> {
             );
             found.fail("server-seal", why, hint);
         }
-        if !members.situation.is_served && !members.situation.may_be_served() {
+        if !members.situation.has_leader && !members.situation.may_be_served() {
             found.fail(
                 "raft-leader",
                 NO_LEADER,
@@ -216,9 +219,8 @@ impl HealthCheck<'_> {
             view.states.clone()
         } else {
             let asked = self.ctx.node(member)?.autopilot_state(&keys.token).await;
-            let asked = asked.map_err(|it| format!("the voters are not checked: {it}"));
-            let hint = "repeat the command. `baoctl docs policy` has the rights that it needs";
-            let Some(peers) = found.accept(UNCHECKED, asked, hint) else {
+            let asked = asked.map_err(|it| format!("the voters: {it}"));
+            let Some(peers) = found.or_unknown(UNCHECKED, asked) else {
                 return Ok(members.list_serving().len());
             };
             peers

@@ -3,8 +3,10 @@
 use std::fmt::Display;
 
 use super::{HealthCheck, HealthReport, STORE_ENTRIES};
+use crate::check::damage::EntryTest;
 use crate::check::keys::{OTHER_TOKEN, TOKEN};
 use crate::check::reads::ObservedReads;
+use crate::check::snapshot_contents::NAMESPACES;
 use crate::check::{Findings, KEYS_SNAPSHOT, RETIRED_KEY, SealedSums, SnapshotFile};
 use crate::context::{Error, FOLLOW_LIMIT, Keys, Remedy, Result, Source, blocking};
 use baoctl_bao::{SealStatus, read_shares};
@@ -12,7 +14,7 @@ use baoctl_core::files::file_error;
 use baoctl_core::model::{CheckStatus, Finding, SilentMeter, counted};
 use baoctl_platform::SecretName;
 
-/// The check that fails for what could not be seen. It blames no member.
+/// The check of members and voters that cannot be asked.
 pub(super) const UNCHECKED: &str = "raft-unchecked";
 
 impl HealthCheck<'_> {
@@ -57,20 +59,21 @@ impl HealthCheck<'_> {
         keys: Keys,
         found: &mut Findings,
     ) -> Result<Option<Keys>> {
-        let unknown = "voters, lag and snapshots are not checked";
-        if !keys.has_token() {
-            found.fail(TOKEN, format!("there is no token: {unknown}"), OTHER_TOKEN);
-            return Ok(None);
-        }
-        let asked = self.ctx.node(member)?.lookup_self(&keys.token).await;
-        let hint = match &asked {
-            Err(it) if it.is_failure_of_server() => {
-                "the token may be valid: only a leader can tell"
+        let (why, hint) = if keys.has_token() {
+            match self.ctx.node(member)?.lookup_self(&keys.token).await {
+                Ok(_) => return Ok(Some(keys)),
+                Err(it) if it.is_failure_of_server() => (
+                    it.to_string(),
+                    "the token may be valid: only a leader can tell",
+                ),
+                Err(it) => (it.to_string(), OTHER_TOKEN),
             }
-            _ => OTHER_TOKEN,
+        } else {
+            ("there is no token".to_owned(), OTHER_TOKEN)
         };
-        let asked = asked.map_err(|it| format!("{it}: {unknown}"));
-        Ok(found.accept(TOKEN, asked, hint).map(|_| keys))
+        let why = format!("voters, lag and snapshots: {why}");
+        found.add(Finding::unchecked(TOKEN, why).with_hint(hint));
+        Ok(None)
     }
 
     /// Reads a snapshot of the member, and keeps no file. Returns the numbers and sizes of its data.
@@ -93,7 +96,7 @@ impl HealthCheck<'_> {
             seen.forwarding += 1;
             if let Err(error) = self.ctx.save_running_store(member, &path).await {
                 let hint = "repeat the command when clients write less; see `baoctl docs consistent-reads`";
-                found.warn(KEYS_SNAPSHOT, format!("not checked: {error}"), hint);
+                found.add(Finding::unchecked(KEYS_SNAPSHOT, error).with_hint(hint));
                 return Ok(None);
             }
             saved = Ok(());
@@ -136,32 +139,31 @@ impl HealthCheck<'_> {
         }
         if file.open(keys).is_ok() {
             let keys = keys.clone();
-            let flaw = blocking(move || file.find_flaw(&keys)).await?;
-            found.add(self.judge_entries(member, flaw));
+            let tested = blocking(move || file.test_entries(&keys, None)).await?;
+            found.add(self.judge_entries(member, tested));
         }
         Ok(Some(data))
     }
 
     /// Judges a member whose entries were decrypted.
-    pub fn judge_entries(&self, member: &str, flaw: Option<String>) -> Finding {
-        match flaw {
-            Some(flaw) => Finding::fail(
+    pub fn judge_entries(&self, member: &str, tested: EntryTest) -> Finding {
+        match tested {
+            EntryTest::Flawed(flaw) => Finding::fail(
                 STORE_ENTRIES,
                 format!("{member} serves, but {flaw}"),
                 self.suggest("repair"),
             ),
-            None => Finding::pass(STORE_ENTRIES, format!("no entry of {member} is damaged")),
+            EntryTest::Partial(sealed) => sealed,
+            EntryTest::Sound => {
+                Finding::pass(STORE_ENTRIES, format!("no entry of {member} is damaged"))
+            }
         }
     }
 
-    /// Returns the failure of a check that has decrypted no entries.
+    /// Returns the finding of a check that has decrypted no entries.
     pub fn describe_untested_entries(why: &dyn Display) -> Finding {
         let hint = "give what is missing, keys with --keys-file or --keys-command. To do without this test, add --skip-entries";
-        Finding::fail(
-            UNCHECKED,
-            format!("the entries are not checked: {why}"),
-            hint,
-        )
+        Finding::unchecked(STORE_ENTRIES, format!("the entries: {why}")).with_hint(hint)
     }
 }
 
@@ -176,19 +178,15 @@ impl HealthReport {
 
     /// True if nothing has failed, and no entry was decrypted yet.
     pub fn lacks_entries(&self) -> bool {
-        self.list_failed().next().is_none()
-            && !self.findings.iter().any(|it| it.id == STORE_ENTRIES)
+        let is_of_entries = |it: &Finding| [STORE_ENTRIES, NAMESPACES].contains(&&*it.id);
+        self.has_working_leader
+            && self.list_failed().next().is_none()
+            && !self.findings.iter().any(is_of_entries)
     }
 
     /// True if an entry of a member does not decrypt.
     pub fn has_damage(&self) -> bool {
         self.list_failed().any(|it| it == STORE_ENTRIES)
-    }
-
-    /// True if each check that fails says only that something could not be seen.
-    pub fn is_undecided(&self) -> bool {
-        self.list_failed()
-            .all(|it| [UNCHECKED, TOKEN].contains(&it))
     }
 }
 
@@ -214,11 +212,8 @@ pub fn judge_snapshot(member: &str, file: &SnapshotFile, keys: &Keys, diagnosis:
     let needed = seal.map_or(1, |it| it.secret_threshold);
     if keys.count_distinct_shares() < needed as usize {
         let hint = "give them with --keys-file, --keys-command or --ask-keys";
-        let why = format!(
-            "not checked: it takes {} to open {name}",
-            counted(needed, "share")
-        );
-        return Finding::warn(id, why, hint);
+        let why = format!("it takes {} to open {name}", counted(needed, "share"));
+        return Finding::unchecked(id, why).with_hint(hint);
     }
     match file.open(keys).map(|it| (it.has_retired_key, it.sums)) {
         Err(error) => {

@@ -4,8 +4,8 @@ use std::fmt;
 
 use indicatif::HumanBytes;
 
-use crate::context::FALSE_LEADER;
 use crate::context::survey::Survey;
+use crate::context::{CLIENT_REQUEST, FALSE_LEADER, RequestFailure};
 use baoctl_core::model::parse_version;
 use baoctl_platform::ReturnToRaft;
 
@@ -42,6 +42,12 @@ pub enum Problem {
     OldStorage(String),
     NoLeader,
     FalseLeader,
+    /// It is unsealed, and fails the requests of clients.
+    FailsRequests {
+        failure: RequestFailure,
+        /// True if its restart may get clients served, by it or by another member.
+        needs_restart: bool,
+    },
     /// It has not reached the leader's Raft index in time.
     Lags,
     /// Its data is of another cluster than that of `keeper`, which may be the one that the earlier runs have left.
@@ -123,13 +129,21 @@ impl Problem {
                 is_in_use: false, ..
             } => Cure::None,
             Self::Down | Self::Sealed | Self::Empty => Cure::Open,
-            Self::Silent(_) | Self::OldStorage(_) | Self::FalseLeader | Self::Lags => Cure::Restart,
+            Self::Silent(_)
+            | Self::OldStorage(_)
+            | Self::FalseLeader
+            | Self::Lags
+            | Self::FailsRequests {
+                needs_restart: true,
+                ..
+            } => Cure::Restart,
             Self::SetBack(ReturnToRaft { call: Some(_), .. }) => Cure::SetRelease,
             Self::DamagedStore | Self::OtherId { .. } | Self::WrongAddress { .. } => Cure::Rejoin,
             Self::NoLeader => Cure::Recover,
             Self::OtherCluster { .. } | Self::OtherHistory { .. } | Self::NoPeer => Cure::GiveUp,
             Self::SetBack(_)
             | Self::Unknown { .. }
+            | Self::FailsRequests { .. }
             | Self::FullVolume(_)
             | Self::ClosedPort { .. }
             | Self::NewerData { .. } => Cure::ByHand,
@@ -159,6 +173,7 @@ impl Problem {
             Self::FalseLeader | Self::OtherCluster { .. } | Self::OtherHistory { .. } => {
                 "raft-leader"
             }
+            Self::FailsRequests { .. } => CLIENT_REQUEST,
             Self::Lags => "raft-lag",
             Self::NoPeer | Self::OtherId { .. } | Self::WrongAddress { .. } => "raft-voters",
             Self::FullVolume(_) => "space-volumes",
@@ -172,6 +187,10 @@ impl Problem {
         Some(match self {
             Self::SetBack(plan) => plan.task.clone(),
             Self::Unknown { cure, .. } => cure.clone(),
+            Self::FailsRequests {
+                failure,
+                needs_restart: false,
+            } => failure.describe_task().to_owned(),
             Self::FullVolume(_) => "free some space there, or use a larger volume".to_owned(),
             Self::ClosedPort { .. } => {
                 "open that port between all members, in both directions".to_owned()
@@ -183,11 +202,12 @@ impl Problem {
         })
     }
 
-    /// True if a server with this fault answers clients with other data than the leader's.
+    /// True if a server with this fault answers clients with an error, or with other data than the leader's.
     pub(super) fn misleads_clients(&self, survey: &Survey, fault: &Fault) -> bool {
         let mut members = survey.members.iter();
         let is_unsealed = members.any(|it| it.name == fault.name && it.is_unsealed());
-        is_unsealed && matches!(self.cure(), Cure::Restart | Cure::GiveUp)
+        let fails = matches!(self, Self::FailsRequests { .. });
+        fails || is_unsealed && matches!(self.cure(), Cure::Restart | Cure::GiveUp)
     }
 }
 
@@ -207,6 +227,7 @@ impl fmt::Display for Problem {
             Self::OldStorage(storage) => write!(out, "runs on {storage} storage"),
             Self::NoLeader => write!(out, "has no leader"),
             Self::FalseLeader => write!(out, "{FALSE_LEADER}"),
+            Self::FailsRequests { failure, .. } => write!(out, "{failure}"),
             Self::Lags => write!(
                 out,
                 "does not get the leader's writes, and answers with old data"

@@ -1,8 +1,8 @@
 //! Chooses the cluster whose data stays, and finds what is wrong with each member of it.
 
 use super::{Fault, Problem};
-use crate::context::INDEX_GAP;
 use crate::context::survey::{ConnectionResult, LeaderView, MemberSurvey, ProcessState, Survey};
+use crate::context::{INDEX_GAP, RequestFailure};
 use baoctl_core::model::strip_scheme;
 
 /// True if a member is known to have data of some cluster on Raft.
@@ -178,7 +178,7 @@ impl<'a> KeptCluster<'a> {
         &self,
         member: &MemberSurvey,
         leader: Option<&MemberSurvey>,
-        is_served: bool,
+        has_leader: bool,
     ) -> Option<Problem> {
         let is_leader =
             leader.is_some_and(|it| it.member == member.member && it.name == member.name);
@@ -187,7 +187,7 @@ impl<'a> KeptCluster<'a> {
             Problem::WrongAddress { stored, configured }
         });
         if is_leader {
-            return wrong_address;
+            return self.judge_answer(member, leader).or(wrong_address);
         } else if let Some(storage) = member.find_old_storage() {
             return Some(Problem::OldStorage(storage.to_owned()));
         } else if self.has_other_cluster(member) {
@@ -211,18 +211,58 @@ impl<'a> KeptCluster<'a> {
             },
             ProcessState::Empty => Problem::Empty,
             ProcessState::Sealed => Problem::Sealed,
-            ProcessState::Active if member.is_false_leader || is_served => Problem::FalseLeader,
-            _ if is_served && !self.lags(member) => return None,
+            ProcessState::Active if member.is_false_leader || has_leader => Problem::FalseLeader,
+            // It passes its calls to that leader, so they show nothing of itself.
+            _ if leader.is_some_and(|it| it.answer.find_failure().is_some()) => return None,
+            _ if has_leader && !self.lags(member) => return self.judge_answer(member, leader),
             _ => match (self.find_stored_id(member), wrong_address) {
                 (Some(stored), _) => {
                     let configured = member.raft_id.clone().unwrap_or_default();
                     Problem::OtherId { stored, configured }
                 }
-                (None, Some(problem)) if is_served => problem,
-                (None, _) if is_served => Problem::Lags,
+                (None, Some(problem)) if has_leader => problem,
+                (None, _) if has_leader => Problem::Lags,
                 (None, _) => Problem::NoLeader,
             },
         })
+    }
+
+    /// Returns the problem of a member that fails requests. `leader` is `None` on another machine.
+    fn judge_answer(
+        &self,
+        member: &MemberSurvey,
+        leader: Option<&MemberSurvey>,
+    ) -> Option<Problem> {
+        let failure = member.answer.find_failure()?.clone();
+        let leads = member.process == ProcessState::Active;
+        let needs_restart = match failure {
+            _ if leader.is_none() => false,
+            RequestFailure::Transactions => true,
+            // Each member has a log of its own.
+            RequestFailure::AuditLog(_) => leads && self.can_elect_without(member),
+            RequestFailure::Other(_) => !leads,
+        };
+        Some(Problem::FailsRequests {
+            failure,
+            needs_restart,
+        })
+    }
+
+    /// True if the other members that are unsealed are a majority.
+    fn can_elect_without(&self, member: &MemberSurvey) -> bool {
+        let (members, peers) = (&self.survey.members, &member.connections);
+        let (others, all) = if self.survey.is_partial {
+            let open = peers
+                .iter()
+                .filter(|it| it.result == ConnectionResult::Open);
+            (open.count(), peers.len() + 1)
+        } else {
+            let open = members
+                .iter()
+                .filter(|it| it.is_on_raft() && !self.is_stray(it));
+            (open.count().saturating_sub(1), members.len())
+        };
+        2 * others > all
     }
 
     fn lags(&self, member: &MemberSurvey) -> bool {

@@ -5,6 +5,7 @@ use proptest::sample::select;
 use serde_json::json;
 
 use super::*;
+use crate::context::RequestFailure;
 use crate::context::survey::{Connection, ConnectionResult, LeaderView};
 use baoctl_bao::RaftServer;
 use baoctl_platform::ReturnToRaft;
@@ -31,6 +32,7 @@ fn member(number: usize, letter: char, cluster: &str) -> MemberSurvey {
             version: "2.6.2".to_owned(),
             ..StoreLabel::default()
         }),
+        answer: ClientAnswer::Served,
         raft_id: Some(name.clone()),
         address: Some(format!("https://{name}:8201")),
         member: name.clone(),
@@ -98,7 +100,7 @@ fn cluster_of_the_earlier_runs_stays_even_if_another_one_has_the_majority() {
         let words =
             "m0 has the data of another cluster than m2, which has that of the earlier runs";
         assert_means(&survey(letters, "bba"), words, "repair --gone m0,m1");
-        assert!(!diagnose(&survey(letters, "bba"), &[]).is_served);
+        assert!(!diagnose(&survey(letters, "bba"), &[]).has_leader);
     }
     assert_means(
         &survey("LLf", "baa"),
@@ -125,7 +127,7 @@ fn member_that_is_far_ahead_of_the_leader_keeps_its_data_unless_it_is_given_up()
     for found in ["fLf", "sLf", "dLf"].map(with_first_ahead) {
         assert_means(&found, "clients are not served", "repair --gone m1,m2");
         let other = diagnose(&found, &["m0".to_owned()]);
-        assert!(other.is_served && other.list_to_give_up(&[]) == ["m0"]);
+        assert!(other.has_leader && other.list_to_give_up(&[]) == ["m0"]);
     }
 }
 
@@ -192,7 +194,7 @@ fn follower_on_a_host_is_served_without_a_token_only_if_it_reaches_a_majority() 
             connection(1, result),
             connection(2, ConnectionResult::Refused),
         ];
-        assert_eq!(diagnose(&own, &[]).is_served, is_served);
+        assert_eq!(diagnose(&own, &[]).has_leader, is_served);
     }
 }
 
@@ -274,11 +276,11 @@ proptest! {
     #[test]
     fn any_survey_gets_a_remedy_that_repair_accepts(survey in any_survey()) {
         let found = diagnose(&survey, &[]);
-        assert_eq!(found.verdict.starts_with("clients are served"), found.is_served);
-        assert!(found.is_served || !found.faults.is_empty());
+        assert_eq!(found.verdict.starts_with("clients are served"), found.has_leader);
+        assert!(found.has_leader || !found.faults.is_empty());
         let is_restored = found.format_remedy().starts_with("restore");
         assert!(!is_restored || !survey.is_partial && !survey.members.iter().any(has_data));
-        assert!(!found.is_served || survey.members.iter().any(MemberSurvey::is_unsealed));
+        assert!(!found.has_leader || survey.members.iter().any(MemberSurvey::is_unsealed));
         assert!(found.list_faults(Cure::ByHand).all(|it| it.problem.describe_task().is_some()));
         assert_eq!(found.check_no_task(&[]).is_err(), found.list_faults(Cure::ByHand).count() > 0);
         let mut gone: Vec<String> = found.list_to_give_up(&[]).into_iter().map(str::to_owned).collect();
@@ -291,4 +293,39 @@ proptest! {
         let then = diagnose(&survey, &gone);
         assert!(then.check_consent(&gone).is_ok(), "{found:#?}\n{then:#?}");
     }
+}
+
+#[test]
+fn leader_that_fails_requests_restarts_only_if_that_can_help() {
+    let audit = || RequestFailure::AuditLog("no space".to_owned());
+    for (letters, failure, cure) in [
+        ("Lff", audit(), Cure::Restart),
+        ("Lfs", audit(), Cure::ByHand),
+        ("L", audit(), Cure::ByHand),
+        ("L", RequestFailure::Transactions, Cure::Restart),
+        ("Lff", RequestFailure::Other("500".to_owned()), Cure::ByHand),
+    ] {
+        let mut survey = survey(letters, "aaa");
+        for member in &mut survey.members {
+            member.answer = ClientAnswer::Failed(failure.clone());
+        }
+        let found = diagnose(&survey, &[]);
+        let verdict = format!("clients are not served: m0 leads, but {failure}");
+        assert_eq!((found.is_served(), &found.verdict), (Some(false), &verdict));
+        let fails = |it: &&Fault| matches!(it.problem, Problem::FailsRequests { .. });
+        let faults: Vec<_> = found.faults.iter().filter(fails).collect();
+        assert!(
+            matches!(faults[..], [it] if it.name == "m0" && it.problem.cure() == cure),
+            "{letters}: {faults:?}"
+        );
+    }
+}
+
+#[test]
+fn leader_serves_only_if_a_request_has_shown_it() {
+    let mut survey = survey("Lff", "aaa");
+    survey.members[0].answer = ClientAnswer::NoToken;
+    let found = diagnose(&survey, &[]);
+    let verdict = "m0 leads, but no request was tried: there is no token";
+    assert_eq!((found.is_served(), &*found.verdict), (None, verdict));
 }

@@ -6,7 +6,7 @@ use std::mem::discriminant;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::{join, join_all, try_join_all};
 use secrecy::SecretString;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -108,6 +108,17 @@ impl Survey {
         let all = survey.members.iter_mut();
         try_join_all(all.map(|it| it.add_details(ctx, token))).await?;
         Ok(survey)
+    }
+
+    /// Sends a client's request to each unsealed member, for a survey that was made without a token.
+    pub async fn try_requests(&mut self, ctx: &Context) {
+        let unsealed = self.members.iter_mut().filter(|it| it.is_unsealed());
+        let tried = unsealed.map(async |it| {
+            if let Ok(node) = ctx.node(&it.member) {
+                it.answer = ctx.try_request(node.as_ref()).await;
+            }
+        });
+        join_all(tried.collect::<Vec<_>>()).await;
     }
 
     /// Asks the servers alone, each twice.
@@ -286,12 +297,21 @@ impl MemberSurvey {
             self.free_bytes = self.free_bytes.or(log.contains(FULL).then_some(0));
         }
         if self.cluster_id().is_none() {
+            if self.is_unsealed() && token.is_some() {
+                self.answer = ctx.try_request(ctx.node(member)?.as_ref()).await;
+            }
             return Ok(());
         }
         let (node, is_active) = (ctx.node(member)?, self.process == ProcessState::Active);
         if let Some(token) = token {
-            self.has_quorum = ask_quorum(node.as_ref(), token).await;
-            self.is_false_leader = is_active && is_false_leader(node.as_ref(), token).await;
+            let request = Box::pin(ctx.try_request(node.as_ref()));
+            (self.answer, self.has_quorum) = join(request, ask_quorum(node.as_ref(), token)).await;
+            if is_active && self.answer.find_failure().is_some() {
+                // The question about Raft may have failed for the same reason.
+                self.has_quorum = self.has_quorum.filter(|it| *it);
+            } else {
+                self.is_false_leader = is_active && is_false_leader(node.as_ref(), token).await;
+            }
         }
         if is_active
             && self.has_quorum.is_none()
