@@ -91,7 +91,8 @@ pub fn full_server_that_initialised_itself_moves_without_a_token() -> Figures {
     };
     let release = Release::install("initialize", kind);
     let client = Client::start(&release);
-    let output = release.run(&release.with_consent(&MIGRATE)).expect(0);
+    let migrate = [&MIGRATE[..], &["--accept=keys-token"]].concat();
+    let output = release.run(&release.with_consent(&migrate)).expect(0);
     let client = Some(client.end());
     let summary = output.summary();
     assert!(

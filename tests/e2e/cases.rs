@@ -134,6 +134,7 @@ pub const SHARED: &[Case] = cases![
     routes::full_operator_migrate_with_path_probe,
     routes::full_resume_after_kill_in_each_step,
     scale::full_single_voter_of_kubectl_scales_to_three,
+    served::full_audit_volume_and_stale_label_of_the_leader_are_named,
     shapes::full_consistent_reads_keep_a_sealed_member_out_of_the_service,
     shapes::full_liveness_probe_restarts_no_server_and_second_operator_is_refused,
     shapes::full_another_machine_resumes_with_custom_names_and_hook_that_retries_forever,

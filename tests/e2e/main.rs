@@ -52,6 +52,7 @@ mod round_trip;
 mod routes;
 mod rules;
 mod scale;
+mod served;
 mod shapes;
 mod terminal;
 mod timing;

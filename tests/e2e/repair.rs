@@ -366,7 +366,9 @@ pub fn full_repair_of_members_that_start_in_order_survives_kills_and_a_rollback(
     write(2);
     step_down_first(&release);
     lose_followers(&release);
-    run(&release, &["repair", "--until=recover"]);
+    release
+        .run(&release.with_consent(&["repair", "--until=recover"]))
+        .expect(9);
     run(&release, &["rollback"]);
     for (command, action) in [
         ("repair", "save-stores"),
@@ -410,7 +412,9 @@ pub fn full_repair_waits_for_a_member_that_the_leader_reaches_late() -> Figures 
     let read = |field: &str| release.kubectl(&["get", "pod", &member, "--template", field]);
     let node = read("{{.spec.nodeName}}");
     damage_store(&release, &member);
-    run(&release, &["repair", "--until=recover"]);
+    release
+        .run(&release.with_consent(&["repair", "--until=recover"]))
+        .expect(9);
     cluster().fault(&["block", "8201", &node]);
 
     // Its hook or this process joins it, whichever is first.

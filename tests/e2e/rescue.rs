@@ -35,8 +35,8 @@ pub fn upgrade(release: &Release) {
 pub fn full_upgrade_to_2_7_that_stopped_the_server_is_rescued() -> Figures {
     let release = Release::install("upgraded", PLAIN);
     upgrade(&release);
-    for command in ["status", "check"] {
-        let output = release.run(&[command]).expect(0);
+    for (command, code) in [("status", 0), ("check", 5)] {
+        let output = release.run(&[command]).expect(code);
         for words in ["unknown storage type file", "baoctl migrate-raft"] {
             assert!(output.text.contains(words), "{}", output.text);
         }

@@ -137,7 +137,7 @@ fn move_container(files: &Files, stanza: &str, options: &[&str]) {
         assert!(!crate::machine::assert_ends(&command, 0, texts).contains(CANARY));
     };
     without_keys(
-        &["migrate-raft", "-v"],
+        &["migrate-raft", "-v", "--accept=keys-token"],
         &["compared before the server started", "left out"],
     );
     assert_eq!(files.read(&container), "kept\nraft\n");

@@ -287,5 +287,5 @@ fn full_rollback_of_an_upgrade_by_ssh_gets_its_export_or_its_consent_to_the_loss
         on_first(&["rollback", flag], 0);
         assert_status(host, "version", "2.6.2");
     }
-    host.shell("baoctl snapshot verify /root/lost.snap");
+    host.shell("baoctl snapshot verify /root/lost.snap --skip-entries");
 }

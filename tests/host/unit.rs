@@ -182,7 +182,10 @@ fn full_unit_that_was_switched_to_raft_without_its_data_gets_it_back() {
     check(5, "a rollback has stopped");
     host.shell(UNSEAL);
     let status = host.shell("baoctl status --unit=openbao 2>&1 || true");
-    assert!(status.contains("clients are served by"), "{status}");
+    assert!(
+        status.contains("is active on raft storage, but no request"),
+        "{status}"
+    );
     roll_back(0, &[]);
 
     baoctl(&host, "migrate-raft", 0, &["0 missing"]);

@@ -9,64 +9,36 @@ use futures_util::future::{join, join_all};
 use super::accidents::{assert_verdict, has, lose_disk, put, type_printed};
 use super::overwrite::back_up;
 use super::*;
-use crate::target::{RESUME, signal};
+use crate::target::{RESUME, signal, soon};
 
 const SIGHUP: i32 = 1;
 
-fn audit_log(target: &TestTarget, member: &str) -> PathBuf {
-    target.work().join("nodes").join(member).join("audit.log")
-}
-
-/// Creates a cluster whose members each log to a file of their own.
-fn audited_cluster(voters: &str) -> TestTarget {
-    let target = cluster(voters);
-    // With this mode the server leaves that of the file alone.
-    let script = r#"if [ "$1" = server ]; then
-        cd "$(dirname "${2#-config=}")" && touch audit.log
-        echo 'audit "file" "own" { options = { file_path = "audit.log", mode = "0000" } }' >>"${2#-config=}"
-    fi"#;
-    fs::write(target.path("before.sh"), script).unwrap();
-    let keys = target.keys(baoctl_platform::SecretName::Unseal).unwrap();
-    for member in members(&target) {
-        kill(&target, &member);
-    }
-    for member in members(&target) {
-        assert!(keys::unseals(&target, &member, &keys));
-    }
-    crate::target::soon("a healthy cluster", || target.run(&["check"]).code == 0);
-    target
-}
-
-/// Gives the leader's audit log a volume without room, and returns that member.
-fn fill_audit_volume(target: &TestTarget) -> String {
+/// Keeps the leader from writing its audit log. Returns that member and the log.
+fn break_audit_log(target: &TestTarget) -> (String, PathBuf) {
     let leader = target.leader();
-    let log = audit_log(target, &leader);
+    let log = target.log(&leader).with_file_name("audit/audit.log");
     fs::remove_file(&log).unwrap();
-    std::os::unix::fs::symlink("/dev/full", log).unwrap();
+    fs::create_dir(&log).unwrap();
     signal(target.pid(&leader), SIGHUP);
-    crate::target::soon("a refused request", || {
+    soon("a refused request", || {
         target.send("GET", &leader, "sys/mounts", &target.token(), &Value::Null) == 500
     });
-    leader
+    (leader, log)
 }
 
 #[track_caller]
 fn expect_audit_log_is_blamed(output: &CommandOutput) {
-    output.expect_words(&[
-        "cannot write its audit log",
-        "audit.log: no space left on device",
-    ]);
-    for wrong in ["no member leads", "--gone", "8201"] {
+    output.expect_words(&["cannot write its audit log", "audit/audit.log"]);
+    for wrong in ["no member leads", "--gone", "port 8201"] {
         let text = format!("{}{}", output.out, output.err);
         assert!(!text.contains(wrong), "{text}");
     }
 }
 
 #[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
-fn full_audit_volume_of_the_leader_is_named_and_another_member_takes_over() {
-    let target = audited_cluster("3");
-    let leader = fill_audit_volume(&target);
+fn full_leader_that_cannot_write_its_audit_log_is_named_and_another_member_takes_over() {
+    let target = cluster("3");
+    let (leader, log) = break_audit_log(&target);
     let verdict = format!("clients are not served: {leader} leads, but cannot write its audit log");
     let check = assert_verdict(&target, 5, &verdict);
     expect_audit_log_is_blamed(&check);
@@ -75,14 +47,14 @@ fn full_audit_volume_of_the_leader_is_named_and_another_member_takes_over() {
     repair.expect_words(&["free some space on that volume"]);
     assert_ne!(target.leader(), leader);
     put(&target, "later");
+    fs::remove_dir(log).unwrap();
     assert_verdict(&target, 0, "clients are served");
 }
 
 #[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "needs /dev/full")]
 fn only_member_that_cannot_write_its_audit_log_is_not_restarted() {
-    let target = audited_cluster("1");
-    let leader = fill_audit_volume(&target);
+    let target = cluster("1");
+    let (leader, _) = break_audit_log(&target);
     let pid = target.pid(&leader);
     expect_audit_log_is_blamed(&assert_verdict(&target, 5, "clients are not served"));
     let status: Value = target.run(&["status", "--json"]).out.parse().unwrap();
@@ -172,15 +144,11 @@ fn expect_clients_down(target: &TestTarget, until: &[&str]) {
     run(target, until)
         .expect_code(9)
         .expect_words(&["clients are down"]);
-    let mut resume = target.command(&[&RESUME[..], &["--json"]].concat());
-    let resume = std::thread::spawn(move || resume.output().unwrap());
-    while !resume.is_finished() {
-        let _ = wait(target.platform().kill_now("openbao-0"));
-        std::thread::sleep(Duration::from_millis(20));
-    }
-    let output = CommandOutput::from(resume.join().unwrap());
+    fs::write(target.path("before.sh"), r#"[ "$1" != server ] || exit 1"#).unwrap();
+    let output = target.run(&[&RESUME[..], &["--json"]].concat());
     let failed = output.expect_code(9).events().pop().unwrap();
     assert_eq!(failed["outcome"], "clients-down", "{failed}");
+    fs::write(target.path("before.sh"), "").unwrap();
     target.run(&RESUME).expect_code(0);
     assert!(has(target, "first"));
 }
@@ -198,7 +166,7 @@ fn overwrite_that_stops_while_no_member_serves_ends_with_code_9() {
 fn full_repair_that_stops_while_no_member_serves_ends_with_code_9() {
     let target = cluster("3");
     put(&target, "first");
-    crate::target::soon("a healthy cluster", || target.run(&["check"]).code == 0);
+    soon("a healthy cluster", || target.run(&["check"]).code == 0);
     kill(&target, "openbao-0");
     for member in ["openbao-1", "openbao-2"] {
         lose_disk(&target, member);
