@@ -296,7 +296,7 @@ fn full_member_that_is_no_peer_fails_the_check_and_a_refused_token_blames_no_mem
     let unchecked = target.run(&["check", "--keys-file", &keys]);
     unchecked
         .expect_code(5)
-        .expect_words(&["clients are served", "could not check"]);
+        .expect_words(&["leads, but no request could be tried", "could not check"]);
     assert!(!unchecked.out.contains("not healthy"), "{}", unchecked.out);
 
     let member = follower(&target);

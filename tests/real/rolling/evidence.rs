@@ -103,5 +103,5 @@ fn full_listeners_that_forward_and_a_line_end_after_the_token_hide_no_leader() {
 
     secret["root-token"] = json!("s.two\nlines");
     fs::write(&file, secret.to_string()).unwrap();
-    assert_verdict(&target, 5, "clients are served").expect_words(&["could not check"]);
+    assert_verdict(&target, 5, "no request could be tried").expect_words(&["could not check"]);
 }

@@ -3,7 +3,7 @@
 use super::Findings;
 use crate::context::{Context, Result};
 use baoctl_bao::SealStatus;
-use baoctl_core::model::parse_version;
+use baoctl_core::model::{Finding, parse_version};
 use baoctl_platform::Release;
 
 /// Seals that need no plugin from OpenBao 2.7 on. Source: `builtinWrappers` of the server.
@@ -45,12 +45,10 @@ pub(super) async fn check_auto_seal(ctx: &Context, id: &str, kind: &str, finding
 
 /// Says what is not checked where only the seal opens the data, and no server runs.
 pub(super) fn warn_of_closed_data(id: &str, findings: &mut Findings) {
-    findings.warn(
-        id,
-        "only the seal opens the data: its audit devices, its plugins and the token are not checked",
-        "the run tests the seal on a copy before it changes anything. Keep the audit stanzas as they were. From OpenBao \
-         2.7 on, LDAP, RADIUS and Kerberos need their plugins",
-    );
+    let why = "the audit devices, the plugins and the token: only the seal opens the data";
+    let hint = "the run tests the seal on a copy before it changes anything. Keep the audit stanzas as they were. From \
+                OpenBao 2.7 on, LDAP, RADIUS and Kerberos need their plugins";
+    findings.add(Finding::unchecked(id, why).with_hint(hint));
 }
 
 /// Checks the stanzas that bind the data to another system, or that initialise the server.

@@ -34,10 +34,8 @@ fn check_unsealers(unsealers: &[Client], is_forbidden: bool) -> Finding {
         );
     }
     if is_forbidden {
-        return warn(
-            "no permission to list the pods of all namespaces",
-            "stop every program that unseals the server until the run has ended",
-        );
+        return Finding::unchecked(GROUP, "no permission to list the pods of all namespaces")
+            .with_hint("stop every program that unseals the server until the run has ended");
     }
     pass("found no workload that unseals the server")
 }
@@ -63,10 +61,9 @@ fn check_addresses(found: &FoundClients, set: &str) -> Finding {
         );
     }
     if !found.forbidden.is_empty() {
-        return warn(
-            format!("no permission to list: {}", found.forbidden.join(", ")),
-            "grant it (see `baoctl docs rbac`), or check the clients of the server by hand",
-        );
+        let why = format!("no permission to list: {}", found.forbidden.join(", "));
+        let hint = "grant it (see `baoctl docs rbac`), or check the clients of the server by hand";
+        return Finding::unchecked(GROUP, why).with_hint(hint);
     }
     let mut message =
         format!("{all} clients found, none with an address that reaches sealed members");
@@ -102,7 +99,7 @@ mod tests {
         let found = check(std::slice::from_ref(&well), &[]);
         assert_eq!(found.status, CheckStatus::Pass);
         let found = check(&[], &["Pod"]);
-        assert_eq!(found.message, "no permission to list: Pod");
+        assert_eq!(found.message, "not checked: no permission to list: Pod");
         let found = check(&[well, client("b", "bao"), client("c", "bao-ui")], &[]);
         assert_eq!(found.status, CheckStatus::Warn);
         assert!(

@@ -130,10 +130,7 @@ pub(crate) async fn check_network(platform: &KubernetesPlatform) -> Result<Findi
     let (closed, is_complete) = platform.find_closed_ports().await?;
     let found = format!("between the members, {}", closed.iter().join("; "));
     Ok(if closed.is_empty() && !is_complete {
-        warn(
-            "no permission to list Cilium's network policies",
-            "grant it (see `baoctl docs rbac`), or make sure that they let the members reach each other",
-        )
+        Finding::unchecked(super::GROUP, "no permission to list Cilium's network policies").with_hint("grant it (see `baoctl docs rbac`), or make sure that they let the members reach each other")
     } else if closed.is_empty() {
         pass("network policies let the members reach each other")
     } else if closed.iter().any(|it| it.is_denied) {
@@ -237,10 +234,9 @@ pub(crate) async fn check_nodes(
     let nodes = platform.cluster.all::<Node>();
     let listed = call("listing nodes", nodes.list(&ListParams::default())).await;
     let Some(nodes) = unless_forbidden(listed)? else {
-        return Ok(warn(
-            "members need a node each, and there is no permission to list the nodes",
-            format!("make sure that {members} nodes can run a member"),
-        ));
+        let why = "members need a node each, and there is no permission to list the nodes";
+        let hint = format!("make sure that {members} nodes can run a member");
+        return Ok(Finding::unchecked(super::GROUP, why).with_hint(hint));
     };
     let tolerations = pod.and_then(|it| it.tolerations.as_deref());
     let tolerations = tolerations.unwrap_or_default();

@@ -64,14 +64,14 @@ fn judge(opened: Result<Vec<String>>) -> Finding {
             NEXT_START,
             "a server with the changed configuration opens a copy of the data",
         ),
-        Ok(warnings) => Finding::warn(
-            NEXT_START,
-            format!(
+        Ok(warnings) => {
+            let why = format!(
                 "a server opens a copy of the data, but {}",
                 warnings.join("; ")
-            ),
-            "`baoctl docs restart` says what to do if a member does not start",
-        ),
+            );
+            let hint = "`baoctl docs restart` says what to do if a member does not start";
+            Finding::unchecked(NEXT_START, why).with_hint(hint)
+        }
         Err(
             error @ (Error::Platform(DidNotStart { .. })
             | Error::Refused { .. }
