@@ -1,5 +1,7 @@
 //! Consistent reads, which are the default, and the later commands on such a cluster.
 
+mod busy;
+
 use std::fs;
 
 use super::*;

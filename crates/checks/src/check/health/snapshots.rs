@@ -94,9 +94,8 @@ impl HealthCheck<'_> {
             .map(drop);
         if let Err(baoctl_bao::Error::Redirected { .. }) = saved {
             seen.forwarding += 1;
-            if let Err(error) = self.ctx.save_running_store(member, &path).await {
-                let hint = "repeat the command when clients write less; see `baoctl docs consistent-reads`";
-                found.add(Finding::unchecked(KEYS_SNAPSHOT, error).with_hint(hint));
+            if let Err(error) = self.ctx.save_live_entries(member, &path).await {
+                found.add(Finding::unchecked(KEYS_SNAPSHOT, error));
                 return Ok(None);
             }
             saved = Ok(());
