@@ -1,15 +1,23 @@
 //! A deployment changes the values, and no pod: the chart's strategy is `OnDelete`.
 
 use crate::client::Client;
-use crate::cluster::cluster;
+use crate::cluster::{cluster, wait_for};
 use crate::figures::Figures;
 use crate::release::{Kind, PLAIN, Release};
 use crate::rolling::{await_serving, run};
 
 /// Deploys the values of three voters with one more line of configuration.
 fn deploy(release: &Release, line: &str) {
+    deploy_edited(
+        release,
+        "ui = true\n",
+        &format!("ui = true\n        {line}\n"),
+    );
+}
+
+fn deploy_edited(release: &Release, from: &str, to: &str) {
     let values = std::fs::read_to_string(cluster().values("ha-raft")).unwrap();
-    let values = values.replace("ui = true\n", &format!("ui = true\n        {line}\n"));
+    let values = values.replace(from, to);
     let file = release.directory.path().join("values.yaml");
     std::fs::write(&file, values).unwrap();
     upgrade(release, &["-f", file.to_str().unwrap()]);
@@ -31,6 +39,35 @@ fn check(release: &Release, code: i32, words: &[&str]) {
 fn list_pods(release: &Release) -> [String; 3] {
     let uid = |it: String| release.kubectl(&["get", "pod", &it, "-ojsonpath={.metadata.uid}"]);
     release.members().map(uid)
+}
+
+/// A deployment names another directory for the store, and one member restarts by itself.
+fn expect_no_restart_without_the_store(release: &Release) {
+    let (before, last) = (list_pods(release), release.member(2));
+    deploy_edited(release, "\"/openbao/data\"", "\"/openbao/data/other\"");
+    let both =
+        "runs on the store in /openbao/data, and its next start would open /openbao/data/other";
+    let read = "no entry of openbao-1 is damaged";
+    check(release, 5, &[both, read]);
+    for command in ["restart", "repair"] {
+        let said = release.run(&release.with_consent(&[command])).expect(5);
+        assert!(said.text.contains(both), "{}", said.text);
+    }
+    assert_eq!(list_pods(release), before);
+
+    release.kubectl(&["exec", &last, "--", "mkdir", "/openbao/data/other"]);
+    release.kubectl(&["delete", "pod", &last]);
+    wait_for("its start", || release.health_status(&last).is_some());
+    deploy(release, "");
+    check(
+        release,
+        5,
+        &["openbao-2 runs on the store in /openbao/data/other"],
+    );
+    run(release, &["repair"]);
+    release.kubectl(&["exec", &last, "--", "rm", "-r", "/openbao/data/other"]);
+    check(release, 0, &["Kubernetes refuses the old values"]);
+    release.verify();
 }
 
 pub fn restart_loads_new_values_and_refuses_bad_ones() -> Figures {
@@ -77,6 +114,12 @@ pub fn restart_loads_new_values_and_refuses_bad_ones() -> Figures {
     check(&release, 5, &["unknown unit"]);
     deploy(&release, r#"telemetry { statsd_address = "metrics:8125" }"#);
     check(&release, 0, &["telemetry.statsd_address was not tried"]);
+
+    let volume = |it| upgrade(&release, &["--set-json", it]);
+    volume(r#"server.volumes=[{"name": "tls", "secret": {"secretName": "gone"}}]"#);
+    check(&release, 5, &["openbao-0 cannot read Secret gone"]);
+    volume("server.volumes=[]");
+    expect_no_restart_without_the_store(&release);
     Figures {
         client,
         ..Figures::default()

@@ -106,6 +106,34 @@ fn unit_is_not_restarted_into_stray_files_a_retired_share_or_an_audit_log_it_can
 }
 
 #[test]
+fn full_unit_is_not_restarted_without_the_key_of_its_listener_or_into_another_directory() {
+    let host = start_on_raft("next-inputs");
+    let running = host.shell(INVOCATION);
+    let expect_refused = |commands: &[&str], why: &str| {
+        crate::backup::baoctl(&host, "check", 5, &[why]);
+        for command in commands {
+            baoctl(&host, command, 5, &[why]);
+        }
+    };
+    crate::backup::baoctl(&host, "check", 0, &[]);
+
+    host.shell("mv /opt/openbao/tls/tls.key /root");
+    expect_refused(&["restart"], "cannot read /opt/openbao/tls/tls.key");
+    host.shell(
+        "set -e; mv /root/tls.key /opt/openbao/tls; install -d -o openbao /opt/openbao/other
+        sed -i s,/opt/openbao/data,/opt/openbao/other, /etc/openbao/openbao.hcl",
+    );
+    let both =
+        "runs on the store in /opt/openbao/data, and its next start would open /opt/openbao/other";
+    expect_refused(&["restart", "repair"], both);
+    assert_eq!(host.shell(INVOCATION), running);
+
+    host.shell("sed -i s,/opt/openbao/other,/opt/openbao/data, /etc/openbao/openbao.hcl");
+    baoctl(&host, "restart", 0, &[]);
+    assert_serves(&host, "raft");
+}
+
+#[test]
 fn full_unit_is_refused_for_each_audit_device_log_and_file_that_its_next_start_fails_on() {
     let host = start_on_raft("next-audit");
     install(&host, NEWER_BAO);

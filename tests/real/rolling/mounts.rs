@@ -12,7 +12,7 @@ const UPGRADE: [&str; 2] = ["upgrade", "--to=2.7.2"];
 const BROKEN_PLUGIN: &str = "#!/bin/sh\nexit 1\n";
 
 /// Gives the members a directory with that plugin, and restarts one after the other.
-fn add_plugin_directory(target: &TestTarget) {
+pub(super) fn add_plugin_directory(target: &TestTarget) {
     let (directory, file) = (target.path("plugins"), target.work().join("local.json"));
     fs::create_dir(&directory).unwrap();
     fs::write(directory.join("broken"), BROKEN_PLUGIN).unwrap();
@@ -32,7 +32,7 @@ fn add_plugin_directory(target: &TestTarget) {
     });
 }
 
-fn register_ldap(target: &TestTarget) {
+pub(super) fn register_ldap(target: &TestTarget) {
     let sum = hex::encode(Sha256::digest(BROKEN_PLUGIN));
     let plugin = json!({"command": "broken", "sha256": sum, "version": "v0.1.0"});
     call(target, "PUT", "sys/plugins/catalog/auth/ldap", &plugin);

@@ -1,5 +1,7 @@
 //! `baoctl restart`.
 
+mod start_inputs;
+
 use super::*;
 
 fn list_processes(target: &TestTarget) -> Vec<i32> {

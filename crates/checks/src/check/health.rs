@@ -143,8 +143,12 @@ impl HealthCheck<'_> {
         if let Some(platform) = ctx.platform.surroundings() {
             found.extend(platform.inspect_initializers().await);
         }
+        let misplaced = ctx.check_store_places().await?;
+        let is_in_place = misplaced.is_empty();
+        found.extend(misplaced);
         // A volume that cannot be read has a finding of its own.
-        if let Ok(stores) = VolumeStores::observe(ctx).await
+        if is_in_place
+            && let Ok(stores) = VolumeStores::observe(ctx).await
             && !members.is_set_back()
         {
             Box::pin(super::unused_stores::check_beside_raft(
@@ -205,6 +209,7 @@ impl HealthCheck<'_> {
                 .check_mounts(&serving[0].0, &keys, data.namespaces, found)
                 .await;
             found.or_unknown(MOUNTS, asked);
+            super::next_start::check_plugins(ctx, &serving, &keys, found).await;
             let compared = self.check_audit(&serving, &keys, found).await;
             is_audit_loaded = found.or_unknown(audit::AUDIT, compared) == Some(true);
         }

@@ -1,7 +1,10 @@
 //! Checks what the next start of a server reads, and the running one has not.
 
+mod files;
+
 use std::collections::BTreeMap;
 
+pub(super) use self::files::{check_files, check_plugins};
 use super::Findings;
 use crate::context::{Context, Keys, Request, Result};
 use baoctl_bao::{AuditDevice, Node};
@@ -102,6 +105,11 @@ pub(super) async fn check(
     let settings = ctx.platform.settings();
     let inspected = settings.inspect_next_start(&change, node, keys, out);
     findings.extend(inspected.await?);
+    // A rotation restarts no member.
+    if out.is_none() {
+        findings.extend(ctx.check_store_places().await?);
+        check_files(ctx, &ctx.running().await?, findings).await;
+    }
     Ok(())
 }
 

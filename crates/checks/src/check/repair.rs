@@ -8,7 +8,7 @@ use crate::context::{
     Source, Survey, diagnose, own_lock, token,
 };
 use baoctl_core::event::Level;
-use baoctl_core::model::{Invocation, StorageKind, parse_version};
+use baoctl_core::model::{CheckStatus, Invocation, StorageKind, parse_version};
 use baoctl_platform::config::SHAMIR;
 
 /// A cluster on Raft that may be broken, as the checks find it.
@@ -75,6 +75,13 @@ pub(super) async fn check(ctx: &Context, findings: &mut Findings) -> Result<Opti
         return Ok(None);
     };
     let situation = &cluster.situation;
+    let misplaced = ctx.check_store_places().await?;
+    let has_misplaced = misplaced.iter().any(|it| it.status == CheckStatus::Fail);
+    findings.extend(misplaced);
+    // The faults that follow from it would lead to cures that give up data.
+    if has_misplaced {
+        return Ok(None);
+    }
     cluster.check_faults(ctx, findings).await;
     check_given_backup(ctx, situation, findings);
     let mut members = cluster.survey.members.iter();

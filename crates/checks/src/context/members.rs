@@ -1,5 +1,7 @@
 //! Calls that many actions and checks make on the members of the release.
 
+mod store_place;
+
 use super::{Context, Result};
 use baoctl_bao::SealStatus;
 use baoctl_core::journal::Armed;

@@ -31,6 +31,7 @@ pub(crate) async fn inspect(
     found.add_result("raft-disruption-budget", budget);
     found.add_result("raft-policies", check_policies(platform).await);
     found.add_all("raft-audit", audit);
+    found.add_all("raft-volumes", platform.check_other_volumes().await);
     found.add_all("raft-addresses", check_addresses(platform).await);
     Ok(found.list)
 }

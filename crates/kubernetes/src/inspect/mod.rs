@@ -10,6 +10,7 @@ mod health;
 mod owner;
 pub mod permissions;
 pub mod template;
+mod volumes;
 
 use k8s_openapi::api::apps::v1::StatefulSet;
 
@@ -59,6 +60,10 @@ pub(crate) async fn inspect_release(
     }
     found.add_as("cluster-initialiser", check_initialiser(&set, members));
     found.add_as("cluster-data-volume", check_data_volume(platform, members));
+    found.add_all(
+        "cluster-other-volumes",
+        platform.check_other_volumes().await,
+    );
     found.add_as("cluster-credentials", check_credentials(&platform.cluster));
     let reclaim = check_reclaim_policy(platform).await;
     found.add_as("cluster-reclaim-policy", reclaim);

@@ -61,6 +61,7 @@ async fn restart_older(ctx: &Context, armed: &Armed) -> Result<()> {
             .status
             .is_some_and(|it| parse_version(&it.version) < wanted)
         {
+            ctx.ensure_keeps_store(&it.member).await?;
             ctx.platform.restart_server(&it.member, armed).await?;
         }
     }
@@ -91,6 +92,7 @@ pub(super) async fn lock_old_data(ctx: &Context, armed: &Armed) -> Result<()> {
 
 /// Restarts a member, and leaves it sealed. An orderly shutdown may wait for ever.
 pub(super) async fn restart(ctx: &Context, member: &str, why: &str, armed: &Armed) -> Result<()> {
+    ctx.ensure_keeps_store(member).await?;
     ctx.note(Level::Info, format!("{why}: restarting it"));
     if !ctx.platform.force_restart(member, armed).await? {
         ctx.platform.restart_server(member, armed).await?;
@@ -98,7 +100,7 @@ pub(super) async fn restart(ctx: &Context, member: &str, why: &str, armed: &Arme
     Ok(())
 }
 
-/// Restarts the members that hang, or that run on the old storage or with an outdated seal.
+/// Restarts the members that hang, or that run on the old storage, in a wrong directory or with an outdated seal.
 pub(super) async fn restart_stuck(ctx: &Context, armed: &Armed) -> Result<()> {
     let waiting = ctx.inputs.history.waiting.as_ref();
     for it in Survey::observe_servers(ctx).await?.members {
@@ -116,6 +118,12 @@ pub(super) async fn restart_stuck(ctx: &Context, armed: &Armed) -> Result<()> {
                 .restart_server(&it.member, armed)
                 .await
                 .map_err(Into::into),
+            None if ctx.runs_in_wrong_directory(&it.member).await => {
+                let why = "runs in another directory than that of its store: restarting it";
+                ctx.note(Level::Info, format!("{} {why}", it.name));
+                let restarted = ctx.platform.restart_server(&it.member, armed).await;
+                restarted.map_err(Into::into)
+            }
             None if it.is_hung => {
                 restart(ctx, &it.member, &format!("{} hangs", it.name), armed).await
             }

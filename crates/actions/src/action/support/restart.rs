@@ -24,6 +24,7 @@ pub async fn restart_member(
     keys: &Keys,
     armed: &Armed,
 ) -> Result<()> {
+    ctx.ensure_keeps_store(member).await?;
     ctx.note(Level::Info, format!("{member} {why}: restarting it"));
     ctx.platform.restart_server(member, armed).await?;
     start_and_unseal(ctx, &[member.to_owned()], keys, armed).await

@@ -389,6 +389,7 @@ impl<'a> Pass<'a> {
     ) -> Result<()> {
         let ctx = self.ctx;
         if restarts {
+            ctx.ensure_keeps_store(member).await?;
             ctx.meter.waiting(&format!("{member} to restart"));
             ctx.platform.restart_server(member, armed).await?;
             // The kubelet may report a server after it has answered.

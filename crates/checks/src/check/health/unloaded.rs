@@ -4,6 +4,7 @@ use itertools::Itertools;
 
 use super::{HealthCheck, HealthReport};
 use crate::check::Findings;
+use crate::check::next_start::check_files;
 use baoctl_bao::SealStatus;
 use baoctl_core::model::CheckStatus;
 
@@ -16,6 +17,8 @@ impl HealthCheck<'_> {
         serving: &[(String, SealStatus)],
         found: &mut Findings,
     ) -> Vec<String> {
+        let members = serving.iter().map(|it| it.0.clone()).collect_vec();
+        check_files(self.ctx, &members, found).await;
         let mut compared = Vec::new();
         for (member, _) in serving {
             let unloaded = self.ctx.platform.settings().list_unloaded(member).await;

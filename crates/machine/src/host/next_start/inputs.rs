@@ -50,7 +50,15 @@ impl StartInputs for HostPlatform {
 
     /// A unit may fetch a file before each start, and remove it afterwards.
     async fn find_missing(&self, member: &str, files: Vec<String>) -> Result<Vec<String>> {
-        let mut missing = find_unreadable(self, member, &files).await?;
+        let mut missing = match find_unreadable(self, member, &files).await {
+            // Its image may have no shell. A file that is not mounted comes with that image.
+            Err(_) if matches!(self.installation.runner, Runner::Container(_)) => {
+                let locate = |it: &String| self.installation.locate(Path::new(it));
+                let is_gone = |it: &String| locate(it).is_ok_and(|it| !it.exists());
+                files.into_iter().filter(is_gone).collect()
+            }
+            missing => missing?,
+        };
         if let Runner::Unit(unit) = &self.installation.runner
             && !missing.is_empty()
         {
