@@ -41,14 +41,14 @@ pub fn schedule(host: &Container) {
         &["timer last succeeded", "opens with these shares"],
     );
     host.shell(&format!("mv {DIRECTORY} /srv/away"));
-    baoctl(host, "check", 0, &["its directory has no snapshot now"]);
+    baoctl(host, "check", 5, &["its directory has no snapshot now"]);
     host.shell(&format!(
         "mv /srv/away {DIRECTORY}; truncate -s -9 {DIRECTORY}/scheduled-*"
     ));
     baoctl(
         host,
         "check",
-        0,
+        5,
         &[
             ".snap is damaged",
             "systemctl restart baoctl-backup-openbao",
@@ -90,6 +90,7 @@ fn full_timer_is_resumed_repeated_judged_by_its_times_paused_by_a_rollback_and_r
     host.shell("mv /root/tar /usr/bin/tar; journalctl | grep -q 'the job needs tar'");
     assert_eq!(show("SubState", "service"), "auto-restart\n");
     assert!(show("After", "service").contains("openbao.service"));
+    baoctl(host, "check", 5, &["has never saved a snapshot"]);
     baoctl(host, "history", 0, &["`backup --schedule` is unfinished"]);
     baoctl(host, "resume", 0, &["the schedule has saved a snapshot"]);
 

@@ -162,7 +162,7 @@ impl LoginWriter<'_> {
     }
 }
 
-/// Judges a job by its last success, and by the time since which it owes the next one.
+/// Judges a job by its last success, and by the time since which it owes the next one. Without any, it fails.
 pub fn judge_job(
     job: &str,
     succeeded: Option<Timestamp>,
@@ -170,7 +170,11 @@ pub fn judge_job(
     hint: String,
 ) -> Finding {
     let (now, Some(succeeded)) = (Timestamp::now(), succeeded) else {
-        return Finding::warn("raft-backup", format!("{job} has not succeeded yet"), hint);
+        return Finding::fail(
+            "raft-backup",
+            format!("{job} has never saved a snapshot"),
+            hint,
+        );
     };
     let age = HumanDuration(now.duration_since(succeeded).unsigned_abs());
     let found = format!("{job} last succeeded {age} ago");
@@ -184,7 +188,7 @@ pub fn judge_job(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use baoctl_core::model::CheckStatus::{Pass, Warn};
+    use baoctl_core::model::CheckStatus::{Fail, Pass, Warn};
 
     #[test]
     fn backup_is_late_by_its_own_schedule_and_not_by_its_age() {
@@ -196,7 +200,7 @@ mod tests {
             (None, None),
         ];
         let found = cases.map(|it| judge_job("job", it.0, it.1, String::new()).status);
-        assert_eq!(found, [Pass, Pass, Warn, Warn]);
+        assert_eq!(found, [Pass, Pass, Warn, Fail]);
     }
 
     #[test]

@@ -76,6 +76,10 @@ fn check_timer(server: &str, schedule: &str) -> (Finding, Option<PathBuf>) {
     let due =
         time.map(|it| find_next_elapse(&unit, it).unwrap_or(it + SignedDuration::from_hours(24)));
     let mut finding = judge_job(&timer, time, due, format!("`journalctl -u {unit}`"));
+    if finding.status == CheckStatus::Fail {
+        return (finding, None);
+    }
+    let again = format!("save a new one: `systemctl restart {unit}`");
     let result = systemctl(&["show", "--property=Result", &format!("{unit}.service")]);
     if result.is_ok_and(|it| it.trim() != "Result=success") {
         let why = finding.message + ", but its last job has failed";
@@ -87,16 +91,18 @@ fn check_timer(server: &str, schedule: &str) -> (Finding, Option<PathBuf>) {
     } else if path_of_mark(server).exists() {
         finding.message += ", and left the snapshot to the timer on the leader's machine";
     } else if finding.status == CheckStatus::Pass {
-        finding.hint = format!("save a new one: `systemctl restart {unit}`");
-        let newest = find_newest_snapshot(server);
-        if newest.is_none() {
-            let why = finding.message + ", but its directory has no snapshot now";
-            let hint = format!("mount or create that directory again, and {}", finding.hint);
-            finding = Finding::warn("raft-backup", why, hint);
-        }
-        return (finding, newest);
+        finding.hint.clone_from(&again);
     }
-    (finding, None)
+    if path_of_mark(server).exists() {
+        return (finding, None);
+    }
+    let newest = find_newest_snapshot(server);
+    if newest.is_none() {
+        let why = finding.message + ", but its directory has no snapshot now";
+        let hint = format!("mount or create that directory again, and {again}");
+        finding = Finding::fail("raft-backup", why, hint);
+    }
+    (finding, newest)
 }
 
 /// Returns a variable of the timer's script.

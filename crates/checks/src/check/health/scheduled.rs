@@ -16,8 +16,8 @@ pub(super) async fn check_host_schedule(
         let (job, name) = (finding.message, file.display().to_string());
         finding.message = match blocking(move || Result::Ok(open_file(&file, &keys))).await? {
             Ok(result) => format!("{job}; {name} {result}"),
-            Err(flaw) => {
-                finding.status = CheckStatus::Warn;
+            Err((status, flaw)) => {
+                finding.status = status;
                 format!("{job}, but {name} {flaw}")
             }
         };
@@ -29,22 +29,26 @@ pub(super) async fn check_host_schedule(
     Ok(())
 }
 
-/// Says how far a snapshot was tested, or what is wrong with it.
-fn open_file(path: &Path, keys: &Keys) -> std::result::Result<&'static str, String> {
-    let file = SnapshotFile::read(path, &SilentMeter).map_err(|it| format!("is damaged: {it}"))?;
+/// Says how far a snapshot was tested, or what is wrong with it. Retired shares still restore one.
+fn open_file(path: &Path, keys: &Keys) -> std::result::Result<&'static str, (CheckStatus, String)> {
+    let file = SnapshotFile::read(path, &SilentMeter);
+    let file = file.map_err(|it| (CheckStatus::Fail, format!("is damaged: {it}")))?;
     let needed = file.seal().map_or(1, |it| it.secret_threshold as usize);
     if file.has_auto_seal() {
         return Ok("is whole, and was not opened: that takes a server with its seal");
     } else if keys.count_distinct_shares() < needed {
         return Ok("is whole, and was not opened: that takes more shares than are given");
     } else if file.open(keys).is_err() {
-        return Err("needs other shares than these".to_owned());
+        return Err((
+            CheckStatus::Warn,
+            "needs other shares than these".to_owned(),
+        ));
     }
     match file
         .find_flaw(keys)
         .unwrap_or_else(|it| Some(it.to_string()))
     {
-        Some(flaw) => Err(format!("is not sound: {flaw}")),
+        Some(flaw) => Err((CheckStatus::Fail, format!("is not sound: {flaw}"))),
         None => Ok("opens with these shares"),
     }
 }
