@@ -53,7 +53,7 @@ pub struct Args {
     /// [default: daily]
     #[arg(long, value_name = "WHEN", num_args = 0..=1, default_missing_value = "daily")]
     schedule: Option<String>,
-    /// Let the chart's snapshot agent upload them, for example to `s3://bucket/openbao`. Untried: no test covers the upload
+    /// Let the chart's snapshot agent upload them, for example to `s3://bucket/openbao`. The job reads each upload back
     #[arg(long, value_name = "URI", requires_all = ["schedule", "s3_host", "s3_secret"])]
     s3: Option<String>,
     /// Host of that store, for example s3.eu-west-1.amazonaws.com; with `http://` for one without TLS

@@ -103,7 +103,7 @@ impl Drop for Store {
 
 /// S3 itself cannot be had: `moto` answers on the loopback, and `s3cmd` is that of the agent.
 #[test]
-fn job_for_s3_keeps_the_newest_days_the_first_of_a_month_and_other_files() {
+fn job_for_s3_reads_its_upload_back_and_then_removes_only_its_own_expired_files() {
     let free = TcpListener::bind("127.0.0.1:0").unwrap().local_addr();
     let address = free.unwrap().to_string();
     let mut moto = Command::new("python3");
@@ -112,38 +112,81 @@ fn job_for_s3_keeps_the_newest_days_the_first_of_a_month_and_other_files() {
     moto.env("AWS_EC2_METADATA_DISABLED", "true");
     let _store = Store(moto.stderr(Stdio::null()).spawn().unwrap());
     crate::seals::await_moto(&address);
-    let put = |path: &str, body: &'static str| {
+    let put = |path: &str, body: &[u8]| {
         let request = plain_client().put(format!("http://{address}/{path}"));
-        wait(async { request.body(body).send().await?.error_for_status() }).unwrap();
+        wait(async { request.body(body.to_vec()).send().await?.error_for_status() }).unwrap();
     };
-    put("bucket", "");
-    let stay = ["01-0300", "04-0300", "05-0300", "05-0400"];
-    for time in stay.iter().chain(&["01-0400", "02-0300", "03-0300"]) {
-        put(&format!("bucket/p/bao_2001-01-{time}.snapshot"), "older");
+    put("bucket", b"");
+    let name = |time: &str| format!("bao_2001-01-{time}.snapshot");
+    let (stay, expired) = (["01-0300", "05-0300", "05-0400"], ["01-0400", "02-0300"]);
+    for time in stay.iter().chain(&expired) {
+        put(&format!("bucket/p/{}", name(time)), b"older");
+        put(&format!("bucket/p/{}.checked", name(time)), b"");
     }
-    put("bucket/p/mine.snapshot", "not of the agent");
+    // The agent saved the first before the schedule came. The second never read back.
+    let unmarked = ["03-0300", "07-0300"];
+    for time in unmarked {
+        put(&format!("bucket/p/{}", name(time)), b"");
+    }
 
     let (s3cmd, home) = (format!("{CACHE}/s3cmd/2.4.0"), tempfile::tempdir().unwrap());
-    let mut job = Command::new("sh");
-    job.args([
-        "-c",
-        &format!("{RULE}{PRUNE_S3}s3 ls \"$S3_URI\""),
-        "sh",
-        "2",
-    ]);
-    job.env_clear().env("HOME", home.path()).envs([
-        ("PATH", &*format!("{s3cmd}/bin:/usr/bin:/bin")),
-        ("PYTHONPATH", &s3cmd),
-        ("AWS_ACCESS_KEY_ID", "dummy"),
-        ("AWS_SECRET_ACCESS_KEY", "dummy"),
-        ("S3_HOST", &address),
-        ("S3_BUCKET", "bucket"),
-        ("S3_URI", "s3://bucket/p/"),
-        ("S3CMD_EXTRA_FLAG", "--no-ssl"),
-    ]);
-    let output = expect_success(&mut job);
-    let listed = output.lines().filter(|it| !it.starts_with("delete:"));
-    let left: Vec<&str> = listed.map(|it| it.rsplit('/').next().unwrap()).collect();
-    let stay = stay.map(|it| format!("bao_2001-01-{it}.snapshot"));
-    assert_eq!(left, [&stay[..], &["mine.snapshot".to_owned()]].concat());
+    let job = |script: &str| {
+        let mut job = Command::new("sh");
+        job.args(["-c", script, "sh", "2"]).arg(home.path());
+        job.env_clear().env("HOME", home.path()).envs([
+            ("PATH", &*format!("{s3cmd}/bin:/usr/bin:/bin")),
+            ("PYTHONPATH", &s3cmd),
+            ("AWS_ACCESS_KEY_ID", "dummy"),
+            ("AWS_SECRET_ACCESS_KEY", "dummy"),
+            ("S3_HOST", &address),
+            ("S3_BUCKET", "bucket"),
+            ("S3_URI", "s3://bucket/p/"),
+            ("S3CMD_EXTRA_FLAG", "--no-ssl"),
+        ]);
+        job
+    };
+    let s3 = |call: &str| {
+        let script = format!("s3cmd --host=$S3_HOST --host-bucket=bucket --no-ssl {call} $S3_URI");
+        expect_success(&mut job(&script))
+    };
+    let list = || {
+        let listed = s3("ls");
+        Vec::from_iter(
+            listed
+                .lines()
+                .map(|it| it.rsplit('/').next().unwrap().to_owned()),
+        )
+    };
+    let target = TestTarget::with_source(&["--entries=10"]);
+    let direct = ["--runbook=migrate-raft-direct", "--voters=1"];
+    target.run(&[&MIGRATE[..], &direct].concat()).expect_code(0);
+    let saved = target.path("saved");
+    target
+        .run(&["backup", saved.to_str().unwrap()])
+        .expect_code(0);
+    let whole = fs::read(saved.join(list_files(&saved).remove(0))).unwrap();
+    let (new, cut) = (name("06-0300"), &whole[..whole.len() / 2]);
+    let prune = |saved: &[u8], uploaded: &[u8]| {
+        let file = home.path().join(&new);
+        fs::write(&file, uploaded).unwrap();
+        s3(&format!("put {}", file.display()));
+        fs::write(&file, saved).unwrap();
+        job(&format!("{RULE}{PRUNE_S3}"))
+    };
+    for (saved, uploaded, why) in [
+        (&whole[..], &[][..], "does not read back"),
+        (cut, cut, "is no whole snapshot"),
+    ] {
+        let output = prune(saved, uploaded).output().unwrap();
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && said.contains(why), "{said}");
+        assert_eq!(list().len(), 13);
+    }
+
+    expect_success(&mut prune(&whole, &whole));
+    let marked = stay.map(name).into_iter().chain([new.clone()]);
+    let mut expected = Vec::from_iter(marked.flat_map(|it| [format!("{it}.checked"), it]));
+    expected.extend(unmarked.map(name));
+    expected.sort();
+    assert_eq!(list(), expected);
 }

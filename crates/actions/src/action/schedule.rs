@@ -185,7 +185,7 @@ async fn try_schedule(ctx: &Context, armed: &Armed) -> Result<TriedSchedule> {
     } else if let Some(((uri, _), _)) = &schedule.s3 {
         unpassed.push(baoctl_checks::check::DECRYPTS.to_owned());
         format!(
-            "the schedule has saved a snapshot. Not verified: download it from {uri}, and run `baoctl snapshot verify FILE --keys-file KEYS`"
+            "the schedule has uploaded a snapshot, and read it back. Not decrypted: download it from {uri}, and run `baoctl snapshot verify FILE --keys-file KEYS`"
         )
     } else {
         files::create_private_directory(&ctx.file(FETCHED))?;

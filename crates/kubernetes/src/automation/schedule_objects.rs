@@ -11,6 +11,7 @@ use crate::pods::builder::variable;
 use crate::release::helm::Values;
 use crate::release::layout::source_of;
 use crate::volume::helper_pod;
+use baoctl_platform::chart::fields::list;
 use baoctl_platform::chart::job_policy::{BACKUP_LABEL as LABEL, admit_job};
 use baoctl_platform::retention::RULE;
 use baoctl_platform::schedule::{LOGIN, SCRIPT, Schedule};
@@ -21,6 +22,8 @@ pub(super) const VOLUME: &str = "snapshots";
 const JWT: &str = "jwt=@/var/run/secrets/kubernetes.io/serviceaccount/token";
 /// Stands for the bucket while helm renders: the chart would make a number of `2027`.
 const BUCKET: &str = "baoctl-bucket";
+/// The directory in which the chart's agent saves its snapshot before the upload.
+const AGENT_DIRECTORY: &str = "/bao-snapshots";
 /// The labels and annotations by which a pod chooses its sidecar of a service mesh.
 const INJECTION: [&str; 6] = [
     "sidecar.istio.io/inject",
@@ -57,16 +60,20 @@ fn build_agent(schedule: &Schedule, account: &str, has_ca: bool) -> Value {
     agent
 }
 
-/// Adds a container like the agent's that removes old files. The agent itself would leave no history.
+/// Lets a container like the agent's follow it: that reads the upload back, and removes old ones.
+///
+/// The agent itself would leave no history, and would remove files that it has not made.
 fn add_pruning(template: &mut Value, days: u32) {
-    let mut container = template["spec"]["containers"][0].clone();
-    let script = [RULE, include_str!("prune_s3.sh")].concat();
+    let agent = template["spec"]["containers"][0].take();
+    let (mut container, script) = (agent.clone(), [RULE, include_str!("prune_s3.sh")].concat());
     container["name"] = json!("prune");
     container["command"] = json!(["sh", "-c", script, "sh"]);
-    container["args"] = json!([days.to_string()]);
-    if let Some(containers) = template["spec"]["containers"].as_array_mut() {
-        containers.push(container);
-    }
+    container["args"] = json!([days.to_string(), AGENT_DIRECTORY]);
+    template["spec"]["containers"][0] = container;
+    let first: Vec<_> = list(&template["spec"]["initContainers"])
+        .chain([&agent])
+        .collect();
+    template["spec"]["initContainers"] = json!(first);
 }
 
 impl KubernetesPlatform {
@@ -275,15 +282,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn agent_removes_nothing_and_a_container_with_its_settings_does() {
+    fn agent_removes_nothing_and_a_later_container_with_its_settings_does() {
         let agent = build_agent(&Schedule::default(), "", false);
         assert_eq!(agent["config"]["s3ExpireDays"], "");
         let own = json!({"name": "bao-snapshot", "image": "agent", "envFrom": [{"prefix": "S3"}]});
         let mut template = json!({"spec": {"containers": [own]}});
         add_pruning(&mut template, 14);
-        let [first, added] = [0, 1].map(|it| &template["spec"]["containers"][it]);
+        let [first, added] = ["initContainers", "containers"].map(|it| &template["spec"][it][0]);
         assert_eq!((first, &added["envFrom"]), (&own, &own["envFrom"]));
-        assert_eq!(added["args"], json!(["14"]));
+        assert_eq!(added["args"], json!(["14", AGENT_DIRECTORY]));
         let script = added["command"][2].as_str().unwrap();
         assert!(!["${", "$$", "{{"].iter().any(|it| script.contains(it)));
     }
