@@ -211,6 +211,10 @@ rules:
   - apiGroups: [helm.toolkit.fluxcd.io]
     resources: [helmreleases]
     verbs: [list]
+  # On k3s and RKE2: whether a refusal of the guard would uninstall the release.
+  - apiGroups: [helm.cattle.io]
+    resources: [helmcharts, helmchartconfigs]
+    verbs: [list]
   # Argo CD's Applications, to find the one that manages the release, and who creates it.
   - apiGroups: [argoproj.io]
     resources: [applications]

@@ -146,17 +146,21 @@ fn follow_schedule(plan: &ExecutionPlan, is_of_rollback: bool) -> ClosingAction 
     }
 }
 
-/// Returns the guard of a plan that sets the storage or the members. Its rollback lifts that guard.
+/// Returns the guard of a repair, or of a plan that sets the storage or the members. Its rollback lifts that guard.
 fn guard_release(plan: &ExecutionPlan, is_of_rollback: bool) -> Option<ClosingAction> {
     // Only the rollback of new members leaves a cluster to guard.
-    let has_guard = plan.has(ADD_MEMBERS) || !is_of_rollback && plan.has("switch-to-raft");
+    let is_repair = plan.has("examine-members");
+    let has_guard =
+        plan.has(ADD_MEMBERS) || !is_of_rollback && (is_repair || plan.has("switch-to-raft"));
     has_guard.then(|| ClosingAction {
         action: GUARD.place(plan, GuardRelease),
         condition: Some("the release is on Kubernetes, and on Raft"),
         is_due: Box::new(move |ctx| {
             Box::pin(async move {
                 let has_changed = !is_of_rollback || ctx.state.count_intents(ADD_MEMBERS) > 0;
-                has_changed && GuardRelease::is_needed(ctx).await
+                // A run that waits for this repair has yet to change the release.
+                let is_settled = !is_repair || ctx.inputs.history.waiting.is_none();
+                has_changed && is_settled && GuardRelease::is_needed(ctx).await
             })
         }),
     })

@@ -533,7 +533,7 @@ pub fn full_flux_takes_the_release_back_after_the_merge() -> Figures {
     let first = "http://openbao-0.openbao-internal.e2e-flux.";
     assert!(job.contains(first), "{job}");
     let policy = platform.get("networkpolicy/baoctl-openbao");
-    assert!(policy.is_null(), "Git opens the ports: {policy}");
+    assert!(policy.is_object(), "an old commit would close the ports");
 
     let back = ["rollback", "--lose-writes"];
     release.run(&release.with_consent(&back)).expect(0);

@@ -1,7 +1,9 @@
 //! The API server refuses the values from before the move.
 
+use serde_json::json;
+
 use crate::client::Client;
-use crate::cluster::{cluster, expect_success};
+use crate::cluster::{cluster, expect_success, wait_for};
 use crate::figures::Figures;
 use crate::release::{PLAIN, Release};
 use crate::rolling::run;
@@ -62,6 +64,86 @@ fn run_printed(text: &str, start: &str) -> String {
     expect_success(&cluster().shell(printed).output().unwrap(), printed)
 }
 
+/// Tries the old values by force, and the saved ones with another place of the store.
+fn expect_forced_and_moving_changes_refused(release: &Release, saved: &str) {
+    let (chart, namespace) = (cluster().chart.display(), &release.namespace);
+    let script = format!(
+        "helm template openbao {chart} -n {namespace} -f {} -s templates/config.yaml -s templates/statefulset.yaml |
+           kubectl apply -n {namespace} --force -f -",
+        cluster().values("standalone-file").display()
+    );
+    let forced = cluster().shell(&script).output().unwrap();
+    let said = String::from_utf8_lossy(&forced.stderr);
+    assert!(
+        said.contains(OTHER_STORAGE) && said.contains("needs 2 members"),
+        "{said}"
+    );
+
+    let (values, file) = (
+        std::fs::read_to_string(saved).unwrap(),
+        release.directory.path().join("moved.yaml"),
+    );
+    std::fs::write(&file, values.replace("/openbao/data", "/openbao/data/raft")).unwrap();
+    let deploy = |flags: String| deploy(release, &cluster().helm, &flags);
+    let both =
+        "is in /openbao/data, and this change would start its members empty in /openbao/data/raft";
+    expect_refused(deploy(format!("-f {}", file.display())), both);
+    let moved = format!("-f {saved} --set server.dataStorage.mountPath=/openbao");
+    expect_refused(deploy(moved), "another mount of its volume");
+}
+
+/// Gives the cluster a policy without `reason`, and then a `HelmChart` of k3s for the release.
+fn expect_harmful_guard_found_and_cured(release: &Release) {
+    let shell = |script: &str| expect_success(&cluster().shell(script).output().unwrap(), script);
+    let check = |code, words: &str| {
+        let said = release.run(&["check"]).expect(code).text;
+        assert!(said.contains(words), "{said}");
+    };
+    shell(&format!(
+        "grep -v 'reason: Forbidden' {POLICY} | kubectl apply --server-side --force-conflicts -f -"
+    ));
+    let emptied = r#"--patch={"data": {"extraconfig-from-values.hcl": ""}}"#;
+    wait_for("the earlier policy", || {
+        let patch = [
+            "-n",
+            &release.namespace,
+            "patch",
+            "configmap/openbao-config",
+            "--dry-run=server",
+            emptied,
+        ];
+        let said = cluster().kubectl_command(&patch).output().unwrap().stderr;
+        String::from_utf8_lossy(&said).contains("is invalid")
+    });
+    check(5, "outdated policy");
+    run(release, &["repair"]);
+    check(0, "Kubernetes refuses the old values");
+
+    let kind = json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+        "metadata": {"name": "helmcharts.helm.cattle.io"},
+        "spec": {"group": "helm.cattle.io", "scope": "Namespaced", "names": {"kind": "HelmChart", "plural": "helmcharts"},
+            "versions": [{"name": "v1", "served": true, "storage": true,
+                "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}}}]}});
+    cluster().apply(&release.namespace, &kind.to_string());
+    wait_for("the kind", || {
+        cluster()
+            .try_kubectl(&["get", "helmcharts.helm.cattle.io"])
+            .is_some()
+    });
+    let apply_chart = |policy: &str| {
+        let chart = json!({"apiVersion": "helm.cattle.io/v1", "kind": "HelmChart",
+            "metadata": {"name": "openbao"}, "spec": {"failurePolicy": policy}});
+        cluster().apply(&release.namespace, &chart.to_string());
+    };
+    apply_chart("");
+    check(5, "k3s would uninstall the release");
+    run(release, &["repair"]);
+    check(0, "the release has no guard, because k3s");
+    apply_chart("abort");
+    run(release, &["repair"]);
+    cluster().kubectl(&["delete", "crd", "helmcharts.helm.cattle.io"]);
+}
+
 pub fn old_values_fail_and_the_saved_ones_deploy() -> Figures {
     let (release, helm) = (Release::install("guard", PLAIN), &cluster().helm);
     let asked = release.run(&[&DIRECT[..], &["--yes"]].concat()).expect(3);
@@ -100,6 +182,7 @@ pub fn old_values_fail_and_the_saved_ones_deploy() -> Figures {
         &format!("-f {file} --set server.ha.replicas=1"),
     );
     expect_refused(single, "needs 2 members for its quorum");
+    expect_forced_and_moving_changes_refused(&release, file);
     let checked = release.run(&["check"]).expect(0).text;
     assert!(!checked.contains("the guard is lifted"), "{checked}");
     let values = run_printed(&checked, "helm get values");
@@ -155,6 +238,8 @@ pub fn full_run_makes_the_policy_or_names_who_can() -> Figures {
     assert!(said.contains("server.ha.replicas=1"), "{said}");
     run(&release, &["scale", "--voters=3"]);
     release.verify();
+    expect_harmful_guard_found_and_cured(&release);
+    expect_refused(deploy(&release, helm, ""), OTHER_STORAGE);
 
     cluster().helm(&["uninstall", "openbao", "-n", &release.namespace]);
     deploy(&release, helm, "--install").unwrap();

@@ -153,6 +153,11 @@ fn each_kind_of_installer_is_followed() {
         ),
         (&[("k3s.yaml", k3s)], "k3s.yaml", "+    server:\n"),
         (
+            &[("k3s.yaml", k3s)],
+            "k3s.yaml",
+            "+  failurePolicy: abort\n",
+        ),
+        (
             &[
                 ("Makefile", script),
                 ("a/own.yaml", "server:\n"),

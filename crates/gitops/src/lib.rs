@@ -28,9 +28,9 @@ use itertools::Itertools;
 use serde_json::Value;
 
 use self::edit::{
-    budget, certificate, clients, firewall, first_member, identities, include, indirect, jobs,
-    leader_label, members, monitoring, network, nodes, obstacles, raft, replicas, scripts,
-    unsealers, vault,
+    budget, certificate, clients, failure_policy, firewall, first_member, identities, include,
+    indirect, jobs, leader_label, members, monitoring, network, nodes, obstacles, raft, replicas,
+    scripts, unsealers, vault,
 };
 use self::find::checkout::Checkout;
 use self::find::choice;
@@ -383,6 +383,7 @@ fn list_parts(found: &Values<'_>, plan: &GitPlan) -> Result<Vec<Part>> {
         parts.push(identities::name_variables(checkout, &parts[addressing..]));
         parts.push(certificate::add_names(found, &parts[addressing..])?);
         parts.push(leader_label::check(found));
+        parts.push(failure_policy::keep_failed_release(found)?);
         if has_followers {
             parts.extend(unsealers::name_unsealers(found, &parts));
         }

@@ -49,7 +49,7 @@ impl Action for OpenPorts {
         if let Some(policy) = ctx.platform.open_ports(ctx.run, &armed).await? {
             ctx.note(
                 Level::Info,
-                format!("added NetworkPolicy {policy}, which opens the ports between the members until your own policies do"),
+                format!("added NetworkPolicy {policy}, which opens the ports between the members. `baoctl cleanup` removes it once your own policies do"),
             );
         }
         let placed = placed_followers(ctx);

@@ -14,6 +14,7 @@
 //! | `leader_label` | nothing: it names a version whose leader no Service selects |
 //! | `replicas` | the number of replicas, and a policy that exempts single ones |
 //! | `budget` | a disruption budget of the repository's own |
+//! | `failure_policy` | what k3s does after a failed upgrade |
 //! | `outdated` | nothing: it names comments that become untrue |
 //! | `network`, `firewall` | policies and node firewalls between the members |
 //! | `clients`, `routes` | addresses of clients |
@@ -30,6 +31,7 @@ pub mod background;
 pub mod budget;
 pub mod certificate;
 pub mod clients;
+pub mod failure_policy;
 pub mod firewall;
 pub mod first_member;
 pub mod hook;

@@ -20,6 +20,9 @@ const API_SERVER: &str = r#"kube-apiserver|443|ipBlock|toCIDR|"(?:all|cluster|ku
 /// The beginning of the comment on a rule that baoctl has added.
 const OWN_RULE: &str = "# Between the members of";
 
+/// The annotations by which a policy of the members outlasts the deployment of an older commit.
+const KEPT: &str = "  annotations:\n    kustomize.toolkit.fluxcd.io/prune: disabled\n    argocd.argoproj.io/sync-options: Prune=false\n";
+
 /// A policy, or one of those that an object has in `specs`.
 pub struct Policy<'a> {
     pub document: &'a Document,
@@ -117,7 +120,7 @@ impl<'a> Policy<'a> {
             format!("  policyTypes: [{}]\n", direction.kind)
         };
         format!(
-            "---\napiVersion: {api}\nkind: {kind}\nmetadata:\n  name: {name}-members-{field}\n  namespace: {namespace}\nspec:\n  {selector}:\n    \
+            "---\napiVersion: {api}\nkind: {kind}\nmetadata:\n  name: {name}-members-{field}\n  namespace: {namespace}\n{KEPT}spec:\n  {selector}:\n    \
              matchLabels:\n{}{types}  {field}:\n{}",
             self.format_labels(found, 6),
             indent(&self.format_rule(direction, found), 4)

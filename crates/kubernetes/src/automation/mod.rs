@@ -5,6 +5,7 @@ mod fetched;
 mod jobs;
 mod marks;
 pub(super) mod owners;
+mod reinstallers;
 mod schedule;
 mod schedule_objects;
 mod source;

@@ -114,8 +114,6 @@ impl KubernetesPlatform {
         let all: Vec<Automation> = others.into_iter().chain(makers).collect();
         self.watch_release(&before, &all, watch, meter, must_stop, armed)
             .await?;
-        // Git may have the rules of the run's own policy by now.
-        self.remove_needless_policy(armed).await?;
         let mut restarted = self.servers().await?;
         restarted.retain(|member, it| before.servers.get(member) != Some(it));
         let servers = if must_stop() {

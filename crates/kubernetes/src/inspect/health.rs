@@ -9,12 +9,17 @@ use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 use k8s_openapi::api::batch::v1::CronJob;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::ResourceExt;
+use kube::api::DynamicObject;
 
 use super::template::has_unseal_script;
-use super::{pass, warn};
+use super::{fail, pass, warn};
 use crate::KubernetesPlatform;
+use crate::api::dynamic::short_message;
+use crate::automation::owners::list_helm_releases;
 use baoctl_core::event::Findings;
 use baoctl_core::model::{Finding, counted};
+use baoctl_platform::chart::fields::list;
 use baoctl_platform::prelude::*;
 use baoctl_platform::schedule::judge_job;
 use baoctl_platform::{Result, Surroundings, SuspendedBy, name_some};
@@ -33,7 +38,9 @@ impl Surroundings for KubernetesPlatform {
             "raft-owner",
             self.check_owner_agrees().await.map(Vec::from_iter),
         );
-        found.add_all("raft-guard", self.check_guard().await.map(Vec::from_iter));
+        found.add_result("raft-guard", self.check_guard().await);
+        found.add_all("raft-ports", self.check_ports().await);
+        found.add_all("raft-helm-release", self.check_helm_releases().await);
         Ok(found.list)
     }
 
@@ -78,6 +85,24 @@ impl KubernetesPlatform {
         Ok(judge_spread(&nodes))
     }
 
+    /// Fails for each port that policies close between the members. Open connections may outlast that.
+    async fn check_ports(&self) -> Result<Vec<Finding>> {
+        if self.members().len() == 1 {
+            return Ok(Vec::new());
+        }
+        let closed = self.closed_ports().await?;
+        let hint = "allow both ports between the members: the next connection fails, and the quorum with it. If an old commit has removed the rules, deploy the current one, or let `baoctl land` write them";
+        let why = format!("between the members, {}", closed.join("; "));
+        Ok(Vec::from_iter(
+            (!closed.is_empty()).then(|| fail(why, hint)),
+        ))
+    }
+
+    async fn check_helm_releases(&self) -> Result<Vec<Finding>> {
+        let all = list_helm_releases(&self.cluster, &self.options).await?;
+        Ok(all.iter().filter_map(judge_helm_release).collect())
+    }
+
     async fn check_backup(&self, schedule: &str) -> Result<Finding> {
         let mut jobs = Vec::new();
         for name in self.snapshot_jobs().await? {
@@ -96,7 +121,10 @@ impl KubernetesPlatform {
             let why = "no active CronJob of the namespace saves snapshots";
             return Ok(warn(why, format!("`{schedule}`")));
         };
-        let hint = format!("`{} describe cronjob {name}`", self.cluster.kubectl());
+        let kubectl = self.cluster.kubectl();
+        let hint = format!(
+            "see `{kubectl} describe cronjob {name}`. To run it at once: `{kubectl} create job {name}-now --from=cronjob/{name}`"
+        );
         let mut finding = judge_job(&format!("CronJob {name}"), time, due, hint);
         if time.is_some() {
             finding.message += "; its file was not opened";
@@ -120,6 +148,24 @@ impl KubernetesPlatform {
         let names: Vec<String> = all.iter().map(ToString::to_string).collect();
         Ok(warn(format!("suspended: {}", name_some(&names)), hint))
     }
+}
+
+/// Fails while Flux cannot upgrade the release. It then rolls back and tries again, perhaps for ever.
+fn judge_helm_release(release: &DynamicObject) -> Option<Finding> {
+    let mut conditions = list(&release.data["status"]["conditions"]);
+    let failed = conditions.find(|it| it["type"] == "Released" && it["status"] == "False");
+    let message = short_message(failed.filter(|_| release.data["spec"]["suspend"] != true)?);
+    let (name, namespace) = (release.name_any(), release.namespace().unwrap_or_default());
+    Some(fail(
+        format!(
+            "HelmRelease {name} fails: {}",
+            message.unwrap_or("no reason is given")
+        ),
+        format!(
+            "`kubectl describe helmrelease -n {namespace} {name}` says why. If it has old values, give Flux the commit with those on Raft. \
+             A Kustomization that waits for the release applies that only after its timeout: to end the loop at once, apply the HelmRelease of that commit yourself"
+        ),
+    ))
 }
 
 fn read_time(time: Option<&Time>) -> Option<Timestamp> {
@@ -197,6 +243,17 @@ mod tests {
                 "{schedule}"
             );
         }
+    }
+
+    #[test]
+    fn helm_release_fails_while_its_last_upgrade_has_and_it_is_not_suspended() {
+        let fails = |kind: &str, suspend: bool| {
+            let conditions = [serde_json::json!({"type": kind, "status": "False"})];
+            let object = serde_json::json!({"metadata": {}, "spec": {"suspend": suspend}, "status": {"conditions": conditions}});
+            judge_helm_release(&serde_json::from_value(object).unwrap()).is_some()
+        };
+        assert!(fails("Released", false));
+        assert!(!fails("Released", true) && !fails("Ready", false));
     }
 
     #[test]

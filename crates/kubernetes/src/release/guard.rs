@@ -20,6 +20,7 @@ use crate::api::apply::{MANAGER, merge_patch, patch_params};
 use crate::api::client::{call, change, unless_forbidden};
 use crate::api::objects::Payload;
 use crate::api::wait::{POLL_INTERVAL, wait_until};
+use crate::inspect::{fail, pass, warn};
 use crate::pods::members::wanted_replicas;
 use baoctl_core::journal::Armed;
 use baoctl_core::model::{Finding, name_wait};
@@ -34,10 +35,25 @@ const LABEL: &str = "baoctl/guard";
 const HINT: &str = "baoctl/guard-hint";
 /// Time for the API server to load a new policy. It looks for one each second.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(15);
+const APPLY: &str = "`baoctl docs guard-policy | kubectl apply -f -`";
+const FORCED: &str = "`kubectl apply --force` answers a refusal of the cluster's outdated policy by replacing the StatefulSet";
+
+/// The API server's answer to a dry run that removes the storage.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum GuardAnswer {
+    Allowed,
+    Forbidden,
+    /// A policy without a `reason` calls it invalid, and a forced apply then deletes the object.
+    Invalid,
+}
 
 impl KubernetesPlatform {
-    /// See [`baoctl_platform::Deployments::place_guard`].
+    /// See [`baoctl_platform::Deployments::place_guard`]. Where a refusal would do harm, it lifts the guard.
     pub(super) async fn guard_release(&self, armed: &Armed) -> Result<()> {
+        if let Some([why, cure]) = self.find_reinstaller().await? {
+            self.lift_guard(None, armed).await?;
+            bail!("{why}. For a guard, {cure}, and then run `baoctl repair`");
+        }
         let members = wanted_replicas(&self.stateful_set().await?);
         let mark = (members.to_string(), self.describe_guard(members));
         self.mark_objects(Some(mark), armed).await?;
@@ -47,15 +63,18 @@ impl KubernetesPlatform {
         } else {
             Duration::ZERO
         };
-        let guarded = wait_until(limit, POLL_INTERVAL, || self.is_guarded());
+        let is_guarded = || async { Ok(self.try_guard().await? == GuardAnswer::Forbidden) };
+        let guarded = wait_until(limit, POLL_INTERVAL, is_guarded);
         if name_wait("the API server to load the guard".to_owned(), guarded).await? {
             return Ok(());
+        } else if self.try_guard().await? == GuardAnswer::Invalid {
+            self.mark_objects(None, armed).await?;
+            bail!("{FORCED}. Let an administrator update it: {APPLY}. Then run `baoctl repair`");
         } else if is_applied {
             bail!("the API server does not enforce the policy {POLICY}");
         }
         bail!(
-            "you may not create a ValidatingAdmissionPolicy. An administrator can, once for the cluster: \
-             `baoctl docs guard-policy | kubectl apply -f -`"
+            "you may not create a ValidatingAdmissionPolicy. An administrator can, once for the cluster: {APPLY}"
         )
     }
 
@@ -90,18 +109,50 @@ impl KubernetesPlatform {
         format!("kubectl label -n {namespace} configmap/{map} statefulset/{set} {LABEL}")
     }
 
-    /// Warns if the label was taken away. A rollback removes the hint too.
-    pub(crate) async fn check_guard(&self) -> Result<Option<Finding>> {
+    /// Tries the guard. It fails for one whose refusal would end all members.
+    pub(crate) async fn check_guard(&self) -> Result<Finding> {
         let set = self.stateful_set().await?;
-        let is_lifted = set.annotations().contains_key(HINT) && !set.labels().contains_key(LABEL);
-        Ok(is_lifted.then(|| {
-            let (command, members) = (self.name_label(), wanted_replicas(&set));
-            Finding::warn(
-                "raft-guard",
-                "the guard is lifted: a deployment of the old values would stop the cluster",
-                format!("with all members in the release, place it again: `{command}={members} --overwrite`"),
-            )
-        }))
+        let (has_label, members) = (set.labels().contains_key(LABEL), wanted_replicas(&set));
+        // A rollback removes the hint too.
+        let is_lifted = set.annotations().contains_key(HINT) && !has_label;
+        let (answer, command) = (self.try_guard().await, self.name_label());
+        let is_placed = answer
+            .as_ref()
+            .map_or(has_label, |it| *it != GuardAnswer::Allowed);
+        let open = "a deployment of the old values would stop the cluster";
+        Ok(match (self.find_reinstaller().await?, answer) {
+            (Some([why, cure]), _) if is_placed => {
+                fail(why, format!("{cure}. Or lift the guard: `{command}-`"))
+            }
+            (Some([why, cure]), _) => warn(
+                format!("the release has no guard, because {why}"),
+                format!("{cure}, and then run `baoctl repair`"),
+            ),
+            (None, Ok(GuardAnswer::Invalid)) => fail(
+                FORCED,
+                format!("`baoctl repair` updates it. So can an administrator: {APPLY}"),
+            ),
+            (None, _) if is_lifted => warn(
+                format!("the guard is lifted: {open}"),
+                format!(
+                    "with all members in the release, place it again: `{command}={members} --overwrite`"
+                ),
+            ),
+            (None, _) if !has_label => warn(
+                format!("the release has no guard: {open}"),
+                "`baoctl repair` places it",
+            ),
+            (None, Ok(GuardAnswer::Forbidden)) => pass("Kubernetes refuses the old values"),
+            (None, Ok(GuardAnswer::Allowed)) => warn(
+                format!("the guard refuses nothing: {open}"),
+                format!("`baoctl repair` places it. Its policy may need an administrator: {APPLY}"),
+            ),
+            // A reader has no right to a dry run.
+            (None, Err(error)) => warn(
+                format!("the release has the guard's label, and its policy was not tried: {error}"),
+                "`baoctl docs rbac` has the rights for that",
+            ),
+        })
     }
 
     /// Writes the label and the hint of both objects, or removes them.
@@ -152,8 +203,8 @@ impl KubernetesPlatform {
             .map(drop)
     }
 
-    /// True if the policy refuses a dry run of another tool that removes the storage.
-    async fn is_guarded(&self) -> Result<bool> {
+    /// Removes the storage in a dry run, as another tool.
+    async fn try_guard(&self) -> Result<GuardAnswer> {
         let (maps, source) = (self.cluster.api::<ConfigMap>(), &self.config_source);
         let patch = Patch::Merge(json!({"data": {&source.key: ""}}));
         let params = patch_params("baoctl-trial", None);
@@ -163,8 +214,11 @@ impl KubernetesPlatform {
         )
         .await
         {
-            Err(Error::Cluster { why, .. }) if why.contains(POLICY) => Ok(true),
-            tried => tried.map(|_| false),
+            Err(Error::Cluster { why, status, .. }) if why.contains(POLICY) => Ok(match status {
+                Some(403) => GuardAnswer::Forbidden,
+                _ => GuardAnswer::Invalid,
+            }),
+            tried => tried.map(|_| GuardAnswer::Allowed),
         }
     }
 }
