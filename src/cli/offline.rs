@@ -1,12 +1,20 @@
 //! What `--config` changes about a command: it can be repeated at any time.
 
+use std::sync::Arc;
+
 use clap::ArgMatches;
+use uuid::Uuid;
 
 use super::args::OutputArgs;
 use super::target::TargetArgs;
-use crate::session::{CommandError, Exit, OrExit, Result, RunOptions};
-use baoctl_checks::check::find_nothing_to_move;
+use crate::session::{Chain, Exit, OpenTarget, OrExit, Result, RunOptions, check_unlocked};
+use baoctl_checks::check::NextStart;
+use baoctl_checks::context::{Context, LOSE_WRITES_OF, own_lock};
 use baoctl_core::event::{Event, Level};
+use baoctl_core::journal::Armed;
+use baoctl_core::model::StorageKind;
+use baoctl_machine::host::HostPlatform;
+use baoctl_platform::stores::offline::OfflineState;
 
 /// The commands that need no server.
 pub(super) const COMMANDS: [&str; 9] = [
@@ -42,12 +50,114 @@ pub(super) fn check_command(matches: &ArgMatches) -> Result<()> {
     }
 }
 
-/// Finds out what there is to do. If that is nothing, it says why.
-pub(super) async fn find_work(flags: &TargetArgs, output: &OutputArgs) -> Result<OfflineWork> {
-    if flags.config.is_empty() {
-        return Ok(OfflineWork::Start);
+/// An offline server, and what its volume holds.
+struct JudgedVolume {
+    platform: Arc<HostPlatform>,
+    target: OpenTarget,
+    ctx: Context,
+    state: OfflineState,
+    next_start: NextStart,
+}
+
+impl JudgedVolume {
+    /// Reads the volume; `None` for any other target. `given_up` is the value of `--lose-writes-of`.
+    async fn read(flags: &TargetArgs, given_up: Option<String>) -> Result<Option<(Self, Chain)>> {
+        if flags.config.is_empty() {
+            return Ok(None);
+        }
+        let (platform, target, chain) = flags.open_server(true, true)?;
+        let mut ctx = target.observe(&RunOptions::default());
+        ctx.inputs.given_up_storage = given_up;
+        let next = ["baoctl docs containers"];
+        let Some(state) = ctx.read_offline_state().or_exit(Exit::Preflight, &next)? else {
+            return Ok(None);
+        };
+        let next_start = Box::pin(NextStart::judge(&ctx, &state)).await;
+        let next_start = next_start.or_exit(Exit::Preflight, &next)?;
+        Ok(Some((
+            Self {
+                platform,
+                target,
+                ctx,
+                state,
+                next_start,
+            },
+            chain,
+        )))
     }
-    let (platform, target, chain) = flags.open_server(true, true)?;
+
+    fn describe(&self) -> String {
+        self.next_start.describe(&self.state.directory)
+    }
+
+    fn report_no_work(&self, output: &OutputArgs) -> OfflineWork {
+        show(
+            output,
+            Level::Info,
+            format!("{}: nothing to move", self.describe()),
+        );
+        OfflineWork::Nothing
+    }
+
+    /// Ends a command on a volume from which the server would not serve, with the ways on.
+    fn refuse<T>(&self, output: &OutputArgs, command: &str) -> Result<T> {
+        let mut next = Vec::new();
+        match &self.next_start {
+            NextStart::Blocked { can_give_up, .. } if !can_give_up.is_empty() => {
+                let give_up = |it: &StorageKind| {
+                    let name = it.name();
+                    format!(
+                        "migrate-raft --{LOSE_WRITES_OF} {name}    # gives up the writes on {name} storage"
+                    )
+                };
+                next.extend(can_give_up.iter().map(give_up));
+            }
+            NextStart::Blocked { .. } => next.push(format!("{command}    # after that")),
+            NextStart::InFiles { .. } => next.push("migrate-raft".to_owned()),
+            NextStart::Unswitched => {
+                let change = self.platform.describe_missing_switch();
+                if let Some(change) = change.or_exit(Exit::Failed, &["baoctl docs containers"])? {
+                    show(output, Level::Warn, change);
+                }
+                next.push(format!("{command}    # after that change"));
+            }
+            NextStart::New | NextStart::OnRaft { .. } => {}
+        }
+        let next = Vec::from_iter(next.iter().map(String::as_str));
+        let error = self.target.error(Exit::Preflight, self.describe(), &next);
+        Err(error.hint("baoctl docs containers"))
+    }
+}
+
+fn show(output: &OutputArgs, level: Level, message: String) {
+    output
+        .open()
+        .observer()
+        .observe(&Event::Note { level, message });
+}
+
+/// Finds out whether `check` has a move to check. Refuses a volume that no run can make serve as it is.
+pub(super) async fn find_work(flags: &TargetArgs, output: &OutputArgs) -> Result<OfflineWork> {
+    let Some((volume, _)) = JudgedVolume::read(flags, None).await? else {
+        return Ok(OfflineWork::Start);
+    };
+    match volume.next_start {
+        NextStart::OnRaft { .. } => Ok(volume.report_no_work(output)),
+        NextStart::InFiles { .. } if !volume.state.are_files_closed() => Ok(OfflineWork::Start),
+        _ => volume.refuse(output, "check"),
+    }
+}
+
+/// Finds out what `migrate-raft` has to do, and makes the changes that need no run.
+pub(super) async fn prepare_migration(
+    flags: &TargetArgs,
+    output: &OutputArgs,
+    given_up: Option<String>,
+    is_dry_run: bool,
+) -> Result<OfflineWork> {
+    let Some((volume, chain)) = JudgedVolume::read(flags, given_up).await? else {
+        return Ok(OfflineWork::Start);
+    };
     if let Some(run) = chain.find_unfinished() {
         // A new run is refused with the command that ends a rollback.
         if run.state.is_rolling_back() {
@@ -56,20 +166,52 @@ pub(super) async fn find_work(flags: &TargetArgs, output: &OutputArgs) -> Result
             return Ok(OfflineWork::Resume);
         }
     }
-    let ctx = target.observe(&RunOptions::default());
-    let is_on_raft = platform.is_on_raft().or_exit(Exit::Usage, &[])?;
-    let found = find_nothing_to_move(&ctx, is_on_raft).await;
-    let found = found.map_err(|it| CommandError::new(Exit::Preflight, it))?;
-    let Some(why) = found else {
-        return Ok(OfflineWork::Start);
-    };
-    let change = platform
-        .describe_missing_switch()
-        .or_exit(Exit::Failed, &[])?;
-    let output = output.open();
-    let notes = [(Level::Info, format!("{why}: nothing to move"))].into_iter();
-    for (level, message) in notes.chain(change.map(|it| (Level::Warn, it))) {
-        output.observer().observe(&Event::Note { level, message });
+    let writable = volume.ctx.offline_volume().filter(|_| !is_dry_run);
+    let (armed, next) = (Armed::for_volume(), ["baoctl docs containers"]);
+    match volume.next_start {
+        NextStart::InFiles { .. } => {
+            volume
+                .platform
+                .check_runs_are_own()
+                .or_exit(Exit::Usage, &next)?;
+            if let Some(writable) = writable {
+                check_unlocked(&volume.target)?;
+                writable
+                    .prepare_new_run(&armed)
+                    .or_exit(Exit::Failed, &next)?;
+            }
+            Ok(OfflineWork::Start)
+        }
+        NextStart::OnRaft { has_open_files } => {
+            // Once clients have changed the store, no comparison shows that it is the later one.
+            if let Some(writable) = writable.filter(|_| has_open_files) {
+                let lock = own_lock::encode_lock_of(Uuid::now_v7());
+                writable
+                    .close_files(&lock, &armed)
+                    .or_exit(Exit::Failed, &next)?;
+                let closed =
+                    "the Raft store counts: the old files get the migration lock core/_migration";
+                show(output, Level::Info, closed.to_owned());
+            }
+            Ok(volume.report_no_work(output))
+        }
+        NextStart::New => Ok(volume.report_no_work(output)),
+        NextStart::Unswitched | NextStart::Blocked { .. } => volume.refuse(output, "migrate-raft"),
     }
-    Ok(OfflineWork::Nothing)
+}
+
+/// Refuses to resume a run that has placed its store, if the server would not serve after its end.
+pub(super) async fn check_resume(flags: &TargetArgs, output: &OutputArgs) -> Result<()> {
+    let Some((volume, chain)) = JudgedVolume::read(flags, None).await? else {
+        return Ok(());
+    };
+    let has_placed = chain.find_current().is_some_and(|it| {
+        !it.state.is_rolling_back() && it.state.results_of("write-store").next().is_some()
+    });
+    // The end of the run names that change.
+    let awaits_operator = volume.next_start == NextStart::Unswitched && volume.state.is_manual;
+    if has_placed && !volume.next_start.would_serve() && !awaits_operator {
+        return volume.refuse(output, "migrate-raft");
+    }
+    Ok(())
 }

@@ -13,7 +13,7 @@ use super::args::{
 use super::backup::resume_schedule;
 use super::command_line::print_command;
 use super::interview::{KeysNeed, ask_route};
-use super::offline::{OfflineWork, find_work};
+use super::offline::{OfflineWork, check_resume, prepare_migration};
 use super::reads::choose_reads;
 use super::target::{PlatformKind, TargetArgs};
 use crate::attach::Host;
@@ -64,7 +64,15 @@ impl StartArgs {
 
     /// Starts a migration. With `--config` it continues one that is unfinished, and skips one that is done.
     pub(super) async fn start_migration(self, kind: RunKind, own: RunInputs) -> Result<Exit> {
-        match Box::pin(find_work(&self.target, &self.run.output)).await? {
+        let (output, given_up) = (&self.run.output, own.given_up_storage.clone());
+        match Box::pin(prepare_migration(
+            &self.target,
+            output,
+            given_up,
+            self.dry_run,
+        ))
+        .await?
+        {
             OfflineWork::Nothing => Ok(Exit::Done),
             OfflineWork::Resume if !self.dry_run => {
                 let options = RunOptions {
@@ -269,6 +277,9 @@ impl ReopenArgs {
             let options = self.run.options(&found.0, own, KeysNeed::None).await?;
             let resume = async |host: &Host| resume_schedule(found.0, options, host).await;
             return Box::pin(self.run.output.host(resume)).await;
+        }
+        if is_resumed {
+            Box::pin(check_resume(&self.target, &self.run.output)).await?;
         }
         let has_ended = found.0.state().is_some_and(|it| it.ended_at().is_some());
         let need = match command {

@@ -17,6 +17,7 @@ use crate::ui;
 use baoctl_actions::action::STOP_OTHER_CLUSTER;
 use baoctl_actions::runbook::Loaded;
 use baoctl_bao::CliToken;
+use baoctl_checks::check::NextStart;
 use baoctl_checks::context::{Context, RunInputs};
 use baoctl_checks::context::{
     Diagnosis, NO_FILE_STORAGE, SealedSource, Source, Survey, VolumeStores, check_facts, diagnose,
@@ -121,10 +122,11 @@ async fn judge_source(
     closed_services: &std::result::Result<Vec<String>, String>,
 ) -> (Option<bool>, String) {
     if target.platform.is_offline() {
-        return (
-            None,
-            "with --config, baoctl does not see whether the server runs".to_owned(),
-        );
+        let unseen = "with --config, baoctl does not see whether the server runs";
+        let obstacle = NextStart::find_obstacle(&target.observe(options)).await;
+        let more = obstacle
+            .map_or_default(|it| format!(". Its next start would not serve the data: {it}"));
+        return (None, format!("{unseen}{more}"));
     }
     let mut others = match &target.source {
         Some(source) => observe_members(source.as_ref()).await,

@@ -113,7 +113,7 @@ impl Rollback<'_> {
         let ctx = self.engine.observing_context();
         if ctx.is_offline() {
             // The operator starts the server, so only its store knows.
-            let found = served_store::has_led_on_store(&ctx).await;
+            let found = served_store::has_led_on_store(&ctx);
             let why = "the server was unsealed on its Raft store";
             return Ok((!matches!(found, Ok(false))).then(|| why.to_owned()));
         } else if self.engine.state().may_have_client_writes() {

@@ -78,7 +78,12 @@ pub(super) fn check_selected(
         return Err(error.hint(target.flags.command(&named)));
     }
     if let Some(why) = run.explain_no_rollback().filter(|_| run.is_closed()) {
-        return refuse(format!("no command can act on {run}: {why}"));
+        let by_disks = run
+            .overtaken
+            .map(|_| "migrate-raft    # goes by what the volume holds");
+        let next = Vec::from_iter(by_disks.into_iter().chain(["history"]));
+        let why = format!("no command can act on {run}: {why}");
+        return Err(target.error(Exit::Preflight, why, &next));
     }
     if !chain.runs.iter().any(|it| it.is_newest) {
         let journal = chain.journal.display();
@@ -207,7 +212,19 @@ async fn check_not_migrated(
     if !release.is_ok_and(|release| release.storage == StorageKind::Raft) {
         return Ok(());
     }
-    if last.newer_copy.is_none() {
+    if let [member] = &target.platform.members()[..]
+        && last.voters == Some(1)
+        && target
+            .platform
+            .volume(member)
+            .await
+            .is_ok_and(|it| !it.raft_files)
+    {
+        let why =
+            format!("{last} has migrated this release, but the Raft store of {member} is gone");
+        let next = ["check", "restore FILE    # with the newest snapshot"];
+        return Err(target.error(Exit::Preflight, why, &next));
+    } else if last.newer_copy.is_none() {
         let why = "this release is already migrated: it runs on Raft";
         return Err(target.error(Exit::Preflight, why, &["report", "status"]));
     }

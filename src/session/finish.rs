@@ -215,6 +215,7 @@ impl RunSession {
                 let members = self.observe_service(engine).await;
                 let contradiction =
                     self.read_state(|state| contradict_journal(engine.plan, state, &members));
+                let contradiction = contradiction.or_else(|| describe_closed_files(&engine.ctx));
                 let has_failed = contradiction.is_some() || self.read_state(has_failed_address);
                 let exit = if has_failed { Exit::Failed } else { Exit::Done };
                 let describe = |state: &State| describe_rollback(state, path, contradiction);
@@ -430,4 +431,14 @@ fn show_marks(record: Marker, journal: SharedJournal, observer: Arc<dyn Observer
         }
         Ok(())
     })
+}
+
+/// Names the files of an offline server that another run has closed, and that a rollback has left so.
+fn describe_closed_files(ctx: &baoctl_checks::context::Context) -> Option<String> {
+    let state = ctx.read_offline_state().ok()??;
+    let files = state.files.as_ref().filter(|_| state.are_files_closed())?;
+    Some(format!(
+        "but no server starts on it: an earlier run has closed the data in {}. `baoctl migrate-raft` names the ways on",
+        files.display()
+    ))
 }

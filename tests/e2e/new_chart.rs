@@ -187,7 +187,7 @@ pub fn full_secrets_come_back_after_a_job_has_initialised_the_store_of_chart_0_3
     Figures::default()
 }
 
-/// No migration lock is in the new directory, so the server starts.
+/// The new directory has a migration lock too, so no empty server starts.
 pub fn full_moved_release_that_gets_the_defaults_of_chart_0_30_is_repaired() -> Figures {
     let release = Release::install("chart-030-moved", DEFAULTS);
     release
@@ -195,13 +195,12 @@ pub fn full_moved_release_that_gets_the_defaults_of_chart_0_30_is_repaired() -> 
         .expect(0);
     crate::guard::lift(&release);
     update(&release);
-    restart_empty(&release);
-    expect_words(
-        &release,
-        &["check", "--runbook=migrate-raft"],
-        5,
-        "data-other-store: fail",
-    );
+    release.kubectl(&["delete", "pod", "openbao-0"]);
+    let logs = format!("kubectl -n {} logs openbao-0 -c openbao", release.namespace);
+    wait_for("the server to end at the lock", || {
+        let log = cluster().shell(&logs).output().unwrap().stdout;
+        String::from_utf8_lossy(&log).contains("moved-to-raft")
+    });
     expect_words(&release, &["check"], 5, "the release was set back");
     release.run(&release.with_consent(&["repair"])).expect(0);
     release.verify();

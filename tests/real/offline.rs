@@ -1,5 +1,7 @@
 //! `migrate-raft --config`: the data moves where it lies, and the test starts the servers.
 
+mod changed_volume;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -21,7 +23,7 @@ const NEW: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/.cache/bao/2.7.2/bao");
 const SERVER: &str = "openbao-0";
 const MIGRATE: [&str; 2] = ["migrate-raft", "--yes"];
 const NOTHING: &str = "is on Raft already: nothing to move";
-const STARTS_EMPTY: &str = "on Raft the server would start empty";
+const WRITE_FILE: &str = "on Raft the server does not start";
 const SEAL_KEY: &str = "Q0FOQVJZLWNhbmFyeS1DQU5BUlktY2FuYXJ5LTEyMzQ=";
 
 /// The configuration and the data of a server with sample data.
@@ -135,6 +137,13 @@ impl Volume {
         server
     }
 
+    /// Starts a server, which must end by itself.
+    #[track_caller]
+    fn assert_no_start(&self, bao: &str) {
+        let mut server = self.start(bao);
+        soon("its end", || server.0.try_wait().unwrap().is_some());
+    }
+
     /// Returns the contents of each file of the volume, and of the configuration.
     fn read_all(&self) -> BTreeMap<PathBuf, Vec<u8>> {
         let (mut found, mut ahead) = (BTreeMap::new(), vec![self.data(), self.config()]);
@@ -165,7 +174,12 @@ fn data_moves_under_2_7_and_each_repetition_changes_nothing() {
         .run(&dry)
         .expect_code(0)
         .expect_words(&["file-aside"]);
-    volume.run(&["check", "--keys-file", &keys]).expect_code(0);
+    let stuck = [
+        "which OpenBao 2.7.2 does not have",
+        "to serve clients again",
+    ];
+    let checked = volume.run(&["check", "--keys-file", &keys]);
+    checked.expect_code(5).expect_words(&stuck);
     assert!(volume.read_all() == before && !volume.data().join(".baoctl").exists());
     let refused = volume.run(&MIGRATE);
     refused
@@ -326,7 +340,9 @@ fn variable_is_changed_by_hand_and_its_seal_key_stays_off_the_volume() {
     ];
     volume.run(&MIGRATE).expect_code(0).expect_words(&words);
     let again = volume.run(&MIGRATE);
-    again.expect_code(0).expect_words(&[NOTHING]);
+    again
+        .expect_code(5)
+        .expect_words(&["still has file storage"]);
     assert!(!again.out.contains(SEAL_KEY));
     for (path, contents) in volume.read_all() {
         let has_key = String::from_utf8_lossy(&contents).contains(SEAL_KEY);
@@ -361,7 +377,7 @@ fn variable_is_changed_by_hand_and_its_seal_key_stays_off_the_volume() {
     drop(volume.serve(NEW, "raft"));
 
     let output = volume.run(&["rollback", "--yes", "--lose-writes"]);
-    let words = ["+storage \"file\"", STARTS_EMPTY];
+    let words = ["+storage \"file\"", WRITE_FILE];
     output.expect_code(0).expect_words(&words);
     fs::write(volume.config(), old).unwrap();
     volume.serve(OLD, "file");
@@ -441,7 +457,8 @@ fn configuration_that_is_on_raft_already_gets_the_data() {
     assert_eq!(volume.read_config(), config);
     drop(volume.serve(NEW, "raft"));
     let output = volume.run(&["rollback", "--yes", "--lose-writes"]);
-    output.expect_code(0).expect_words(&[STARTS_EMPTY]);
+    output.expect_code(0).expect_words(&[WRITE_FILE]);
+    volume.assert_no_start(NEW);
 }
 
 #[test]
@@ -455,7 +472,7 @@ fn volume_without_data_is_refused_unless_the_server_is_on_raft() {
     for (storage, code, words) in [
         ("file", 5, "has no data of file storage"),
         ("raft", 0, "has no data yet"),
-        ("pebbledb", 2, "moves only file storage"),
+        ("pebbledb", 2, "Keep that stanza"),
     ] {
         fs::write(
             &config,

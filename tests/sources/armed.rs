@@ -7,7 +7,7 @@ use crate::layers::sources;
 
 /// The compiler keeps every other layer from [`Armed::by_record`](baoctl_core::journal::Armed).
 #[test]
-fn only_the_sample_servers_backups_and_unseals_are_changed_without_a_journal() {
+fn only_the_sample_servers_backups_unseals_and_fences_are_changed_without_a_journal() {
     let mut callers = BTreeSet::new();
     for (name, text) in sources() {
         // Tests may arm themselves: they have nothing to lose.
@@ -20,6 +20,7 @@ fn only_the_sample_servers_backups_and_unseals_are_changed_without_a_journal() {
             name.with_extension("").starts_with("cli/backup") || name == Path::new("cli/check.rs");
         assert!(
             (is_backup || !code.contains("Armed::for_backup"))
+                && (name == Path::new("cli/offline.rs") || !code.contains("Armed::for_volume"))
                 && (name == Path::new("cli/run/unseal.rs") || !code.contains("Armed::for_unseal")),
             "{}",
             name.display()

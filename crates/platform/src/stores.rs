@@ -1,5 +1,7 @@
 //! The stores on the first member's volume, which may hold more than the configured one.
 
+pub mod offline;
+
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
@@ -7,6 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use async_trait::async_trait;
 use serde::Serialize;
 
+use self::offline::OfflineVolume;
 use super::Result;
 use baoctl_core::journal::Armed;
 use baoctl_core::model::{Meter, StorageKind};
@@ -15,11 +18,14 @@ use baoctl_storage::DigestList;
 /// Directories beside the configured one that charts, images and guides give to a store.
 pub const USUAL_NAMES: [&str; 4] = ["data", "file", "pebbledb", "raft"];
 
-/// A store without a migration lock.
+/// A store on a volume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct FoundStore {
     pub storage: StorageKind,
     pub directory: PathBuf,
+    /// True for a data directory that a run has locked or fenced: no server starts on it.
+    #[serde(skip)]
+    pub is_locked: bool,
 }
 
 impl fmt::Display for FoundStore {
@@ -54,6 +60,19 @@ pub trait Stores: Send + Sync {
     async fn locate_storage(&self, member: &str) -> Result<PathBuf>;
     /// Lists the stores in that directory, one level below and above it, and under a usual name beside it.
     async fn list_stores(&self, member: &str) -> Result<Vec<FoundStore>>;
+    /// Hashes a listed store on `pebbledb` or Raft as a data directory. No server may run on it.
+    ///
+    /// The list is empty for a store without entries, and `None` if the platform cannot read it.
+    async fn hash_unused_store(
+        &self,
+        member: &str,
+        store: &FoundStore,
+        meter: &dyn Meter,
+    ) -> Result<Option<DigestList>>;
+    /// Returns the volume of an offline server; `None` for any other.
+    fn offline(&self) -> Option<&dyn OfflineVolume> {
+        None
+    }
     /// Returns the choice of the source.
     fn source_directory(&self) -> &SourceDirectory;
     /// Hashes the configured `pebbledb` store as a data directory.

@@ -4,7 +4,7 @@ use super::{check_addresses, describe_error, judge, offer_accept};
 use crate::session::{
     Chain, Exit, MemberStatus, Result, RunSession, observe_members, try_requests,
 };
-use baoctl_checks::check::{self, AddressTest};
+use baoctl_checks::check::{self, AddressTest, NextStart};
 use baoctl_checks::context::{CLIENT_REQUEST, Context, lacks_file_storage};
 use baoctl_core::event::{Event, Level};
 use baoctl_core::model::{CheckStatus, Finding, Verdict};
@@ -48,7 +48,7 @@ pub(super) async fn check_before_run(
         .iter()
         .all(|it| it.status != CheckStatus::Fail);
     let is_replaced = checked.source.is_some_and(|it| it.other_cluster.is_some());
-    let is_down = outage.is_some() || is_replaced && !names_run;
+    let is_down = outage.is_some() || is_replaced && !names_run && !ctx.is_offline();
     if is_down {
         let finding = Finding::fail(CLIENT_REQUEST, "no server gives clients their data", "");
         ctx.observer.observe(&Event::Check(finding.clone()));
@@ -75,6 +75,10 @@ pub(super) async fn check_before_run(
 
 /// Says why a server that has not moved serves no client, if that is so.
 async fn describe_outage(ctx: &Context) -> Option<String> {
+    if ctx.is_offline() {
+        let why = NextStart::find_obstacle(ctx).await?;
+        return Some(format!("the next start would not serve the data: {why}"));
+    }
     let platform = ctx.platform.as_ref();
     let mut members = observe_members(platform).await;
     try_requests(ctx, &mut members).await;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::TargetArgs;
 use crate::cli::command_line::{format_arguments, format_program};
 use crate::session::{
-    Chain, ChainRun, CommandError, Exit, OpenTarget, Result, TargetFlags, join_flags,
+    Chain, ChainRun, CommandError, Exit, OpenTarget, OrExit, Result, TargetFlags, join_flags,
 };
 use crate::ui;
 use baoctl_checks::context::{Request, Source};
@@ -43,6 +43,8 @@ impl TargetArgs {
     ) -> Result<(OpenTarget, Chain)> {
         let (platform, target, chain) = self.open_server(is_new, observe_only)?;
         if !self.config.is_empty() {
+            let is_own = platform.check_runs_are_own();
+            is_own.or_exit(Exit::Usage, &["baoctl docs containers"])?;
             return Ok((target, chain));
         }
         let seal = find_seal(&chain);
@@ -90,8 +92,9 @@ impl TargetArgs {
         platform.observe_only = observe_only;
         let platform = Arc::new(platform);
         let mut target = OpenTarget::new(platform.clone(), flags);
-        let chain =
+        let mut chain =
             self.read_chain(target.platform.run_dir(), Vec::new(), is_new, &target.flags)?;
+        chain.ask_volume(target.platform.as_ref());
         chain.selected_journal().clone_into(&mut target.journal);
         Ok((platform, target, chain))
     }

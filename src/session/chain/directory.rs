@@ -74,7 +74,7 @@ impl Chain {
                 .is_some_and(|it| !it.has_ended() && is_last(&it))
     }
 
-    fn reload(&mut self) {
+    pub(super) fn reload(&mut self) {
         self.runs.clear();
         self.runs.extend(self.read_top().unwrap_or_default());
         let top = self.runs.first().map(|it| it.id);
@@ -92,6 +92,7 @@ impl Chain {
         }
         self.runs.sort_by_key(|it| it.id);
         self.adopt_targets();
+        self.fit_to_volume();
         if let Some(last) = self.runs.last_mut() {
             if last.newer_copy.is_some() && !last.journal.exists() {
                 last.journal.clone_from(&self.journal);
@@ -189,13 +190,14 @@ impl Chain {
         let Some(top) = self.read_top()? else {
             return write(&self.journal);
         };
-        if top.has_changes && !top.has_ended() && !top.state.is_cleaning_up() {
+        let is_overtaken = self.find(top.id).is_some_and(|it| it.overtaken.is_some());
+        if top.has_changes && !top.has_ended() && !top.state.is_cleaning_up() && !is_overtaken {
             return Err(journal::Error::Exists(top.journal));
         }
         write(&self.next_journal())?;
         let bytes = fs::read(&self.journal).map_err(file_error("read", &self.journal))?;
         let journal = self.store(top.id, &bytes)?;
-        if top.owns_copies() {
+        if top.owns_copies() || is_overtaken {
             move_copies(&self.directory, &self.directory_of(top.id))?;
         }
         // Neither is needed: the journal is what counts.

@@ -6,6 +6,7 @@ mod choice;
 mod directory;
 mod refused;
 mod run;
+mod volume;
 mod waiting;
 
 use std::path::{Path, PathBuf};
@@ -22,6 +23,7 @@ use baoctl_actions::action::KeepWrites;
 use baoctl_actions::operation::Profile;
 use baoctl_core::model::Target;
 use baoctl_kubernetes::read_earlier_copies;
+use baoctl_platform::stores::offline::OfflineState;
 
 /// The runs of a target.
 #[derive(Default)]
@@ -41,6 +43,8 @@ pub(crate) struct Chain {
     pub(super) keep: Option<KeepWrites>,
     /// The unfinished run inside which a repair is about to start.
     pub(super) waiting: Option<Uuid>,
+    /// An offline server, and what its volume holds.
+    volume: Option<(Target, OfflineState)>,
 }
 
 /// Why a run cannot be rolled back now.
@@ -62,6 +66,7 @@ impl Chain {
             copies.extend(copied.as_ref().map(|it| it.bytes.clone()));
         }
         let mut chain = Self::read(target.platform.run_dir(), &target.journal, copies);
+        chain.ask_volume(target.platform.as_ref());
         chain.close_others(&target.platform.target());
         Ok(chain)
     }
@@ -69,7 +74,8 @@ impl Chain {
     /// Leaves out the runs on another server of the same name.
     pub(super) fn close_others(&mut self, target: &Target) {
         for run in &mut self.runs {
-            run.is_foreign = run.target.as_ref().is_some_and(|it| !it.is_same(target));
+            let is_other = run.target.as_ref().is_some_and(|it| !it.is_same(target));
+            run.is_foreign = is_other || run.overtaken.is_some();
         }
     }
 
@@ -143,7 +149,7 @@ impl Chain {
         let may_wait = |run: &ChainRun| run.state.is_cleaning_up() && !run.is_newest;
         let is_open = |it: &&ChainRun| (it.is_newest || !it.is_closed()) && !it.has_ended();
         let runs = self.runs.iter().filter(is_open);
-        let runs = runs.filter(|it| it.has_changes && !may_wait(it));
+        let runs = runs.filter(|it| it.has_changes && it.overtaken.is_none() && !may_wait(it));
         runs.max_by_key(|it| it.find_waiting().is_some())
     }
 

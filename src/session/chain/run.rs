@@ -37,8 +37,10 @@ pub(crate) struct ChainRun {
     /// True if it did more than check, back up and restore on trial.
     pub(super) has_changes: bool,
     pub(crate) is_newest: bool,
-    /// True if it ran on another server of the same name.
+    /// True if it ran on another server of the same name, or is overtaken.
     pub(super) is_foreign: bool,
+    /// Why the volume of an offline server is not as the run has left it.
+    pub(crate) overtaken: Option<&'static str>,
     /// True if an earlier version has kept nothing of it but the journal.
     pub(super) is_archived: bool,
 }
@@ -62,6 +64,7 @@ impl ChainRun {
             has_changes: plan.is_none_or(|it| it.progress(&state).has_changed_target()),
             is_newest: false,
             is_foreign: false,
+            overtaken: None,
             is_archived: false,
             state,
         }
@@ -156,7 +159,7 @@ impl ChainRun {
         Some(if self.error.is_some() {
             "its journal cannot be read"
         } else if self.is_foreign {
-            OTHER_VOLUME
+            self.overtaken.unwrap_or(OTHER_VOLUME)
         } else if state.is_refused() || self.is_abandoned() {
             "it has changed nothing"
         } else if state.is_rolling_back() && self.has_ended() {

@@ -25,7 +25,7 @@ use super::support::run_files::{
     BACKUP_SNAPSHOT, GIVEN_SNAPSHOT, JOB_SNAPSHOT, LEADER_SNAPSHOT, MEMBER_STORES, RETURNED_FILES,
     STORE_SNAPSHOT, WRITTEN_STORE,
 };
-use super::support::served_store::has_led_on_store;
+use super::support::served_store::find_offline_obstacle;
 use super::support::voters::observe_voters;
 use baoctl_checks::context::last_copy::find_run_in;
 use baoctl_core::files::remove_file;
@@ -100,8 +100,7 @@ async fn find_service_obstacle(ctx: &Context) -> Result<Option<String>> {
         return Ok(Some("the release is not configured for Raft".to_owned()));
     }
     if ctx.is_offline() {
-        let why = "no server was unsealed on the Raft store yet. Start and unseal the server first";
-        return Ok((!has_led_on_store(ctx).await?).then(|| why.to_owned()));
+        return find_offline_obstacle(ctx).await;
     }
     for member in ctx.platform.members() {
         if ctx.platform.instance(&member).await?.is_none() {
@@ -142,7 +141,9 @@ impl Action for CheckNewCluster {
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let voters = ctx.replicas;
         if ctx.is_offline() {
-            return Ok(calls!["read the Raft store: a server must have led on it"]);
+            return Ok(calls![
+                "read the Raft store: a server must have become active on it"
+            ]);
         }
         Ok(calls![
             "each member: GET sys/seal-status; leader: {voters} voters, all healthy"

@@ -70,7 +70,7 @@ impl Action for CompareEntries {
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         if ctx.is_offline() {
-            return observe_offline_store(ctx).await;
+            return observe_offline_store(ctx);
         }
         if let Some(skipped) = skip_without_token(ctx).await?.or(skip_between_seals(ctx)) {
             return Ok(skipped);
@@ -152,10 +152,10 @@ impl Action for CompareEntries {
 }
 
 /// A process that has not watched the store first asks whether a server has written to it.
-async fn observe_offline_store(ctx: &Context) -> Result<Observation> {
+fn observe_offline_store(ctx: &Context) -> Result<Observation> {
     let is_unwatched =
         ctx.state.was_done_earlier("preflight") && ctx.find::<EntryComparison>().is_none();
-    if is_unwatched && has_led_on_store(ctx).await? {
+    if is_unwatched && has_led_on_store(ctx)? {
         let why = "left out: the store was compared before the server was unsealed";
         return Ok(Observation::NotApplicable(why.to_owned()));
     }
@@ -163,6 +163,11 @@ async fn observe_offline_store(ctx: &Context) -> Result<Observation> {
 }
 
 async fn compare_offline_store(ctx: &Context) -> Result<EntryComparison> {
+    ensure!(
+        !ctx.state.was_done_earlier("write-store") || is_data_as_copied(ctx).await?,
+        Remedy::RollBack,
+        "the old files have changed since they were copied, so the Raft store lacks writes"
+    );
     let entries = ensure_sealed_copy(ctx).await?.entries;
     let Some(store) = ctx.read_offline_store().await? else {
         bail!(

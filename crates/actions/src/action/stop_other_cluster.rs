@@ -275,6 +275,10 @@ impl Action for StopOtherCluster {
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         let platform = &ctx.platform;
+        let stopped = ctx.find::<StoppedCluster>();
+        if ctx.is_offline() && stopped.is_some_and(|it| it.is_saved && it.snapshot.is_none()) {
+            return Ok("the empty Raft files stay aside, so that no server starts on them".into());
+        }
         let members = if ctx.left_behind().is_some() {
             store::unlock(ctx, &armed).await?;
             vec![ctx.first()?]

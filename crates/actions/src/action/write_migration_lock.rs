@@ -28,7 +28,8 @@ impl Action for WriteMigrationLock {
         let first = ctx.of_source().first()?;
         let mut calls = calls![if ctx.is_offline() =>
             "{first}: move each directory of the data into file-aside, and put a file in its place, so that a running \
-             server can write nothing"
+             server can write nothing",
+            "{first}: make vault.db a directory, so that no server starts empty on Raft"
         ];
         calls.extend(calls![
             "{first}: write the entry {KEY} into the data directory"
@@ -87,7 +88,7 @@ impl Action for WriteMigrationLock {
         // The operator has switched it, before the run or after it.
         if ctx.is_offline() && ctx.platform.release().await?.storage == StorageKind::Raft {
             return Ok(Remark::task(
-                "write `storage \"file\"` into the configuration again: on Raft the server would start empty",
+                "write `storage \"file\"` into the configuration again: on Raft the server does not start",
             ));
         }
         Ok(format!("{KEY} is not in the data directory").into())

@@ -37,7 +37,7 @@ async fn stop_if_empty(ctx: &Context, member: &str, armed: &Armed) -> Result<()>
 /// True if a server leads on the source's data in a Raft store, or has done so unseen.
 async fn has_taken_store(ctx: &Context) -> Result<bool> {
     if ctx.is_offline() {
-        return has_led_on_store(ctx).await;
+        return has_led_on_store(ctx);
     }
     is_serving(ctx).await
 }

@@ -1,7 +1,7 @@
 //! What the operations share that seal a source: who serves around the outage.
 
 use super::{Operation, Profile, Service};
-use baoctl_checks::context::{OfflineRun, Source, fact};
+use baoctl_checks::context::{Source, fact};
 use baoctl_checks::contract::{Progress, platform_of};
 use baoctl_core::journal::{Phase, State};
 use baoctl_core::model::Remark;
@@ -150,7 +150,7 @@ impl Operation for SourceOperation {
 }
 
 fn is_offline(state: &State) -> bool {
-    fact::<OfflineRun>(state).is_some()
+    platform_of(state) == "offline"
 }
 
 fn describe_offline_run(run: &Progress<'_>) -> &'static str {
@@ -159,7 +159,7 @@ fn describe_offline_run(run: &Progress<'_>) -> &'static str {
         Phase::Serving if run.state.is_cleaning_up() => "the data is on Raft",
         Phase::Serving => "the data is on Raft, and the old files are unchanged",
         _ if run.state.count_intents("write-migration-lock") > 0 => {
-            "the old files are unchanged, but may be in file-aside: start no server until this run has ended"
+            "the old files are unchanged, but may be in file-aside: no server starts before the run has written its store"
         }
         _ => "the data and the configuration are unchanged",
     }

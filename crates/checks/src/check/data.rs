@@ -8,6 +8,8 @@ use super::Findings;
 use super::completeness::{self, Inventory};
 use super::entry_sizes::LargeValues;
 use super::origin::{OLD_SEAL, Origin};
+use super::space::{self, count_overhead};
+use super::unread_mounts::UnreadMounts;
 use crate::context::{ChildNamespaces, Context, Remedy, Result, Source, own_lock, read_namespaces};
 use baoctl_bao::SealStatus;
 use baoctl_core::model::{StorageKind, counted, parse_version};
@@ -50,10 +52,13 @@ pub(super) async fn check(
     let has = |key: &str| manifest.get(key).is_some_and(|file| file.bytes > 0);
     let has_keyring = has(KEYRING);
     let (mut entries, mut key, mut stray) = (manifest.digests(), String::new(), None);
+    let (mut mounts, mut overhead) = (UnreadMounts::default(), 0);
     while let Some(digest) = entries.next_digest(&mut key)? {
         // The file holds base64 within a few bytes of JSON.
         statistics.add(&key, digest.bytes, digest.bytes / 4 * 3);
         stray = stray.or_else(|| describe_stray(&key));
+        mounts.add(&key);
+        overhead += count_overhead(&key);
     }
     let is_serving = server.is_some_and(|it| !it.sealed);
     if let Some(what) = stray {
@@ -85,6 +90,9 @@ pub(super) async fn check(
     .await?;
     check_other_files(ctx, &first, findings).await?;
     check_namespaces(ctx, server, &statistics, findings).await?;
+    if let Some(server) = server {
+        mounts.check(ctx, server, findings);
+    }
     let locked = ctx.platform.read_entry(&first, own_lock::KEY).await?;
     if locked.is_none() {
         findings.pass("data-migration-lock", "no other migration is running");
@@ -94,6 +102,11 @@ pub(super) async fn check(
         let hint = "when that program no longer runs, remove its lock with `bao operator migrate -reset -config=FILE`, \
                     and repeat the command: `baoctl docs moved-by-hand`";
         findings.fail("data-migration-lock", found, hint);
+    } else if ctx.can_take_over_files()? {
+        findings.pass(
+            "data-migration-lock",
+            "the run takes the data over from an earlier one",
+        );
     } else {
         // Beside Raft files it is that of a finished migration, also if the release was set back.
         let storage = if ctx.platform.volume(&first).await?.raft_files {
@@ -105,7 +118,15 @@ pub(super) async fn check(
         let found = format!("the data directory has the migration lock `{key}`");
         findings.fail("data-migration-lock", found, migration_lock_hint(storage));
     }
-    Ok(statistics.check_sizes(false, findings))
+    let source = statistics.check_sizes(false, findings);
+    space::check_copies(
+        ctx,
+        &ctx.platform.members(),
+        (source.bytes, overhead),
+        findings,
+    )
+    .await?;
+    Ok(source)
 }
 
 fn describe_stray(key: &str) -> Option<String> {

@@ -41,6 +41,7 @@ mod snapshot_token;
 mod space;
 mod stopped_server;
 mod stores;
+mod unread_mounts;
 mod unused_stores;
 
 use serde_json::json;
@@ -52,7 +53,7 @@ pub use damage::list_damage;
 pub use data::{NAMESPACE_RUNBOOK, NOT_MOVED, TESTED_VERSION};
 pub use external::require_all_rows;
 pub use health::{HealthCheck, has_moved, judge_snapshot};
-pub use offline::find_nothing_to_move;
+pub use offline::NextStart;
 pub use other_release::{find_source_reconcilers, split_source_reconcilers};
 pub use overwrite::check_replacement;
 pub use repository::{
@@ -98,7 +99,7 @@ fn require_no_failure(findings: Findings) -> Result<()> {
     Err(Error::Preflight { failed, of, remedy })
 }
 
-/// Reads a member's volume. `None` with a warning if only a run can do that.
+/// Reads a member's volume. `None`, as not checked, if only a run can do that.
 async fn read_volume(
     ctx: &Context,
     member: &str,
@@ -107,8 +108,8 @@ async fn read_volume(
 ) -> Result<Option<Volume>> {
     match ctx.platform.volume(member).await {
         Err(baoctl_platform::Error::NotInDryRun(why)) => {
-            let hint = "you can ignore this warning: each run repeats this check before the outage";
-            findings.warn(id, why, hint);
+            let hint = "each run makes this check before the outage";
+            findings.add(Finding::unchecked(id, why).with_hint(hint));
             Ok(None)
         }
         volume => Ok(Some(volume?)),
@@ -187,12 +188,11 @@ async fn check_source(ctx: &Context, findings: &mut Findings) -> Result<Option<S
         Err(Error::Platform(baoctl_platform::Error::NotInDryRun(why))) => {
             let hint =
                 "a run checks the data, and tests the keys on it, before it changes anything";
-            findings.warn("data-entries", why, hint);
+            findings.add(Finding::unchecked("data-entries", why).with_hint(hint));
             return Ok(None);
         }
         checked => checked?,
     };
-    space::check(ctx, &ctx.platform.members(), data.bytes, findings).await?;
     let Some(mut server) = server else {
         return Ok(None);
     };
@@ -252,18 +252,4 @@ pub fn is_for_consent(finding: &Finding) -> bool {
         snapshot_token::SNAPSHOT_TOKEN,
     ];
     finding.is_hazard() || harms.iter().chain(&RISKS).any(|it| *it == finding.id)
-}
-
-/// Counts passed checks and warnings, where none failed.
-pub fn summarize(findings: &[Finding]) -> String {
-    let warnings = findings
-        .iter()
-        .filter(|finding| finding.status == CheckStatus::Warn)
-        .count();
-    let passed = findings.len() - warnings;
-    match warnings {
-        0 => format!("all {passed} checks passed"),
-        1 => format!("{passed} checks passed, 1 warning"),
-        _ => format!("{passed} checks passed, {warnings} warnings"),
-    }
 }

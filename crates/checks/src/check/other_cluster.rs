@@ -5,6 +5,7 @@ use super::{Findings, stopped_server};
 use crate::context::{Context, HandCopy, LeftBehind, OtherCluster, Result, Survey, own_lock};
 use baoctl_bao::SealStatus;
 use baoctl_core::model::StorageKind;
+use baoctl_platform::stores::offline::RaftStore;
 
 pub(super) const LEFT_BEHIND: &str = "data-left-behind";
 
@@ -15,12 +16,16 @@ pub(super) const LEFT_BEHIND: &str = "data-left-behind";
 pub(super) async fn find(ctx: &Context, findings: &mut Findings) -> Result<Option<OtherCluster>> {
     let id = LEFT_BEHIND;
     let release = ctx.platform.release().await?;
-    if release.storage != StorageKind::Raft || !ctx.stops_other_cluster {
+    let is_on_raft = release.storage == StorageKind::Raft;
+    // Whichever storage an offline server has in its configuration, it may have run on the other.
+    if !(is_on_raft || ctx.is_offline()) || !ctx.stops_other_cluster {
         return Ok(None);
     }
     let first = ctx.first()?;
     let volume = super::read_volume(ctx, &first, id, findings).await?;
-    if !volume.is_some_and(|volume| volume.file_data) || own_lock::has_lock_of_run(ctx).await? {
+    if !volume.is_some_and(|it| it.file_data && (is_on_raft || it.raft_files))
+        || own_lock::has_lock_of_run(ctx).await?
+    {
         return Ok(None);
     }
     let (replicas, members) = (release.replicas as usize, ctx.platform.members().len());
@@ -75,6 +80,14 @@ pub(super) async fn check(
         findings.pass(
             id,
             "the configuration is on Raft already, and no server has started on it",
+        );
+    } else if ctx
+        .read_offline_state()?
+        .is_some_and(|it| !matches!(it.raft, RaftStore::Found { .. }))
+    {
+        findings.pass(
+            id,
+            "the Raft files on the volume have no data, and move aside",
         );
     } else {
         let does = match other {

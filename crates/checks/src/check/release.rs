@@ -30,7 +30,7 @@ pub(super) async fn check(
         );
     }
     check_leftovers(ctx, &release, findings).await?;
-    if is_on_raft && other.is_some() {
+    if (is_on_raft || ctx.is_offline()) && other.is_some() {
         // Its Raft files are moved aside.
         return Ok(());
     }

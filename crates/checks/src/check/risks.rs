@@ -9,9 +9,11 @@ pub(super) const KEYS_OUT: &str = "keys-out";
 pub(super) const PLUGINS: &str = "server-plugins";
 
 /// The values of `--accept`.
-pub const RISKS: [&str; 5] = [
+pub const RISKS: [&str; 7] = [
     KEYS_OUT,
     "host-seal-reboot",
+    "host-anonymous-volume",
+    super::unread_mounts::UNREAD_MOUNTS,
     PLUGINS,
     super::external::REGISTRATION,
     baoctl_platform::standbys::OPEN_REKEY,

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::other_cluster::{self, LEFT_BEHIND};
-use super::unused_stores::{OTHER_STORE, check_before_move};
+use super::unused_stores::{OTHER_STORE, check_before_move, check_copies_of_source};
 use super::{Findings, stopped_server};
 use crate::context::{
     Context, Error, Fact, HandCopy, LeftBehind, OtherCluster, Result, Survey, VolumeStores,
@@ -111,6 +111,9 @@ pub(super) async fn choose_source(
     }
     let is_source = other.is_none() && found.has_configured && configured == StorageKind::Pebbledb;
     let moved = is_source.then_some(configured);
+    if moved.is_none() && (other.is_some() || configured == StorageKind::File) {
+        Box::pin(check_copies_of_source(ctx, stores, &mut found, findings)).await?;
+    }
     Box::pin(check_before_move(ctx, &found, moved, findings)).await?;
     Ok(other)
 }

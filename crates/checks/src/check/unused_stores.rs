@@ -3,7 +3,8 @@
 use super::Findings;
 use crate::context::{Context, Error, HandCopy, LOSE_WRITES_OF, Remedy, Result, VolumeStores};
 use baoctl_core::model::StorageKind;
-use baoctl_platform::FoundStore;
+use baoctl_platform::{FoundStore, Stores};
+use baoctl_storage::barrier::KEYRING;
 use baoctl_storage::data_dir::STORES;
 
 pub(super) const OTHER_STORE: &str = "data-other-store";
@@ -46,6 +47,52 @@ pub(super) async fn check_before_move(
                 findings,
             ),
         }
+    }
+    Ok(())
+}
+
+/// Refuses a data directory as the source while a copy of it may have later writes.
+///
+/// It takes such a copy from the other stores. A source that serves has what its clients see.
+pub(super) async fn check_copies_of_source(
+    ctx: &Context,
+    stores: &dyn Stores,
+    found: &mut VolumeStores,
+    findings: &mut Findings,
+) -> Result<()> {
+    let (first, given_up) = (ctx.first()?, ctx.inputs.given_up_storage.as_deref());
+    let is_copy = |it: &&FoundStore| it.storage != StorageKind::File && !ctx.gives_up(it.storage);
+    let copies: Vec<FoundStore> = found.others.iter().filter(is_copy).cloned().collect();
+    if copies.is_empty() || ctx.reports(&first, |it| !it.sealed).await.unwrap_or(false) {
+        return Ok(());
+    }
+    for store in copies {
+        let why = match stores
+            .hash_unused_store(&first, &store, ctx.meter.as_ref())
+            .await
+        {
+            Ok(Some(entries)) if entries.get(KEYRING).is_some() => {
+                let counts = |it: &HandCopy| it.choose_after_return(store.storage, given_up);
+                match ctx.compare_copy(&entries).await? {
+                    Some(copy) if counts(&copy) != Some(StorageKind::File) => copy.to_string(),
+                    _ => continue,
+                }
+            }
+            Ok(_) => continue,
+            Err(error) => format!("has entries, and cannot be compared with it: {error}"),
+        };
+        let (name, directory) = (store.storage.name(), store.directory.display());
+        let flag = format!("--{LOSE_WRITES_OF} {name}");
+        let hint = format!(
+            "if a server has served from that store, it has the later writes: configure the server for it again. \
+             With {flag}, `migrate-raft` moves the data directory, and keeps the store: {GUIDE}"
+        );
+        findings.remedy = Some(Remedy::RepairWith(vec![format!(
+            "{flag}    # the data directory counts"
+        )]));
+        let why = format!("beside the data directory, the {name} store in {directory} {why}");
+        findings.fail(OTHER_STORE, why, hint);
+        found.others.retain(|it| *it != store);
     }
     Ok(())
 }
@@ -105,12 +152,8 @@ async fn compare(
         return Ok(None);
     };
     let entries = Box::pin(ctx.hash_store(stores, configured)).await?;
-    let source = stores.source_directory();
-    let chosen = source.get();
-    source.set(Some(other.directory.clone()));
-    let copy = ctx.compare_copy(&entries).await;
-    source.set(chosen);
-    copy
+    ctx.compare_copy_with(stores, &other.directory, &entries)
+        .await
 }
 
 /// Names a store. Only one whose writes are all in the store in use may leave the volume.

@@ -11,7 +11,8 @@ use super::sealed_source::{CLUSTER, SALT};
 use super::{Context, Result, blocking};
 use baoctl_core::files::file_error;
 use baoctl_core::model::{StorageKind, counted};
-use baoctl_platform::Stores;
+use baoctl_platform::stores::offline::OfflineVolume;
+use baoctl_platform::{FoundStore, Stores};
 use baoctl_storage::barrier::offline::split_namespace;
 use baoctl_storage::barrier::{KEYRING, UNSEAL_KEYS};
 use baoctl_storage::key::is_of_clients;
@@ -92,6 +93,21 @@ impl HandCopy {
             self.has_all().then_some(store)
         }
     }
+
+    /// Chooses likewise where a server may have returned from the store to the data directory.
+    ///
+    /// An entry that only the store has may then have been deleted.
+    pub fn choose_after_return(
+        &self,
+        store: StorageKind,
+        given_up: Option<&str>,
+    ) -> Option<StorageKind> {
+        let chosen = self.choose(store, given_up)?;
+        if chosen == StorageKind::File || given_up == Some(StorageKind::File.name()) {
+            return Some(chosen);
+        }
+        (self.added == 0).then_some(StorageKind::File)
+    }
 }
 
 /// Continues a sentence whose subject is the store.
@@ -134,9 +150,31 @@ impl Context {
         HandCopy::compare(&files.await?, store)
     }
 
+    /// Compares a store with any data directory on the volume.
+    pub(crate) async fn compare_copy_with(
+        &self,
+        stores: &dyn Stores,
+        files: &Path,
+        store: &DigestList,
+    ) -> Result<Option<HandCopy>> {
+        let source = stores.source_directory();
+        let chosen = source.get();
+        source.set(Some(files.to_owned()));
+        let copy = self.compare_copy(store).await;
+        source.set(chosen);
+        copy
+    }
+
     /// Returns the storage whose data counts for this run; `None` if the operator has to say that.
     pub fn choose_store(&self, copy: &HandCopy, store: StorageKind) -> Option<StorageKind> {
-        copy.choose(store, self.inputs.given_up_storage.as_deref())
+        let given_up = self.inputs.given_up_storage.as_deref();
+        if self
+            .offline_volume()
+            .is_some_and(OfflineVolume::may_have_left_store)
+        {
+            return copy.choose_after_return(store, given_up);
+        }
+        copy.choose(store, given_up)
     }
 
     /// Hashes the first member's store on `pebbledb` or Raft as a data directory. Its server may run.
@@ -148,6 +186,15 @@ impl Context {
         let (first, meter) = (self.first()?, self.meter.as_ref());
         if storage != StorageKind::Raft {
             return Ok(stores.hash_store(&first, meter).await?);
+        } else if self.is_offline() {
+            // Only a run may write to its volume, and the container may have no other place.
+            let store = FoundStore {
+                storage,
+                directory: stores.locate_storage(&first).await?,
+                is_locked: false,
+            };
+            let entries = stores.hash_unused_store(&first, &store, meter).await?;
+            return Ok(entries.unwrap_or_default());
         }
         let parent = self.platform.run_dir();
         let directory = tempfile::tempdir_in(parent).map_err(file_error("write to", parent))?;
@@ -202,6 +249,23 @@ mod tests {
             assert_eq!(copy.choose(Raft, Some("pebbledb")), chosen, "{store}");
             assert_eq!(copy.choose(Raft, Some("file")), Some(Raft));
             assert_eq!(copy.choose(Raft, Some("raft")), Some(File));
+        }
+    }
+
+    #[test]
+    fn after_a_return_to_the_files_each_difference_needs_a_flag() {
+        let files = "logical/m/a=1 sys/token/salt=1";
+        assert_eq!(
+            compare(files, files).choose_after_return(Raft, None),
+            Some(File)
+        );
+        let copy = compare(files, "logical/m/a=1 logical/m/b=1 sys/token/salt=1");
+        for (given_up, chosen) in [
+            (None, None),
+            (Some("raft"), Some(File)),
+            (Some("file"), Some(Raft)),
+        ] {
+            assert_eq!(copy.choose_after_return(Raft, given_up), chosen);
         }
     }
 }

@@ -7,6 +7,8 @@ use serde_json::json;
 
 use super::last_copy::CopyContents;
 use super::{Context, Fact, Result};
+use baoctl_core::model::StorageKind;
+use baoctl_platform::stores::offline::{OfflineState, OfflineVolume, RaftStore};
 
 /// Marks a run with `--config`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +21,33 @@ impl Context {
     /// True if baoctl knows the server only by its configuration and its data.
     pub fn is_offline(&self) -> bool {
         self.platform.is_offline()
+    }
+
+    /// Returns the volume of an offline server; `None` for any other.
+    pub fn offline_volume(&self) -> Option<&dyn OfflineVolume> {
+        self.platform.stores()?.offline()
+    }
+
+    /// Reads that volume.
+    pub fn read_offline_state(&self) -> Result<Option<OfflineState>> {
+        let state = self.offline_volume().map(OfflineVolume::read_state);
+        Ok(state.transpose()?)
+    }
+
+    /// True if the operator has given up the writes of this storage.
+    pub(crate) fn gives_up(&self, storage: StorageKind) -> bool {
+        self.inputs.given_up_storage.as_deref() == Some(storage.name())
+    }
+
+    /// True if this run may move the files that an earlier one has closed, in place of that run.
+    ///
+    /// The lock in the place of the Raft store shows that they lack no write.
+    pub(crate) fn can_take_over_files(&self) -> Result<bool> {
+        let state = self.read_offline_state()?;
+        Ok(
+            state
+                .is_some_and(|it| it.raft == RaftStore::Locked || self.gives_up(StorageKind::Raft)),
+        )
     }
 
     /// True for the server of one machine, which has a configuration file and no release.
@@ -45,7 +74,7 @@ impl Context {
             Some(stores) => stores.locate_storage(&first).await?,
             None => return Ok(None),
         };
-        if !directory.join("vault.db").exists() {
+        if !directory.join("vault.db").is_file() {
             return Ok(None);
         }
         // A store on this machine is read without a copy.

@@ -19,6 +19,8 @@ pub async fn find_own_lock(ctx: &Context) -> Result<Option<Vec<u8>>> {
     };
     if found == encode_lock(ctx) {
         return Ok(Some(found));
+    } else if !data_dir::is_foreign_lock(&found) && ctx.can_take_over_files()? {
+        return Ok(None);
     }
     Err(Error::refused(format!(
         "the data directory has the migration lock of another migration (`{KEY}`), which is running or was interrupted: finish \
@@ -40,10 +42,10 @@ pub async fn remove_own_lock(ctx: &Context, armed: &Armed) -> Result<()> {
     }
 }
 
-/// True if the source has the migration lock of any run, which shows that its data has moved.
+/// True if the source has a migration lock of a run that shows that its data has moved.
 pub(crate) async fn has_lock_of_run(ctx: &Context) -> Result<bool> {
     let lock = ctx.platform.read_entry(&ctx.first()?, KEY).await?;
-    Ok(lock.is_some_and(|it| !data_dir::is_foreign_lock(&it)))
+    Ok(lock.is_some_and(|it| !data_dir::is_foreign_lock(&it)) && !ctx.can_take_over_files()?)
 }
 
 /// True if the source is known to have the lock of `bao operator migrate`, which has not finished.

@@ -1,4 +1,4 @@
-//! Stores on the first volume that the release is not configured for.
+//! The inventory of the first volume: each store on it, whatever a journal says.
 
 use std::path::PathBuf;
 
@@ -26,13 +26,16 @@ impl LeftBehind {
     }
 }
 
-/// The stores without a migration lock on the first member's volume.
+/// The stores on the first member's volume.
 #[derive(Debug, Default)]
 pub struct VolumeStores {
     /// The store of the storage stanza, which may not exist.
     configured: Option<FoundStore>,
     pub has_configured: bool,
+    /// The other stores on which a server would start.
     pub others: Vec<FoundStore>,
+    /// The data directories with the lock of a run, also behind the fence.
+    pub locked: Vec<FoundStore>,
 }
 
 impl VolumeStores {
@@ -44,8 +47,10 @@ impl VolumeStores {
         let own = FoundStore {
             storage: ctx.platform.release().await?.storage,
             directory: stores.locate_storage(&first).await?,
+            is_locked: false,
         };
-        let mut others = stores.list_stores(&first).await?;
+        let all = stores.list_stores(&first).await?.into_iter();
+        let (locked, mut others): (Vec<_>, Vec<_>) = all.partition(|it| it.is_locked);
         let has_configured = others.contains(&own);
         // Raft files in that directory have checks of their own. A server that was empty before a
         // restore or a join leaves its `pebbledb` store there.
@@ -59,6 +64,7 @@ impl VolumeStores {
             configured: Some(own),
             has_configured,
             others,
+            locked,
         })
     }
 

@@ -35,6 +35,12 @@ impl Armed {
         Self { sequence: 0 }
     }
 
+    /// Creates the token for the changes of `migrate-raft --config` outside a run. Each can be
+    /// repeated, and the disks show it. The same test checks who calls it.
+    pub const fn for_volume() -> Self {
+        Self { sequence: 0 }
+    }
+
     /// The number of the intent record behind this token.
     pub const fn sequence(&self) -> u64 {
         self.sequence

@@ -169,8 +169,13 @@ impl Volumes for KubernetesPlatform {
         let path = self.entry_path(member, key).await?;
         let data = require_data(member, self.volumes.open_source(member).await?)?;
         let length = file.len().to_string();
-        data.change(WRITE_ENTRY, &[&path, &length], file, armed)
-            .await
+        // The lock of the data directory comes last, so it shows that both are there.
+        let second = self.locate_second_lock(member, key).await?;
+        for path in second.into_iter().chain([path]) {
+            data.change(WRITE_ENTRY, &[&path, &length], file, armed)
+                .await?;
+        }
+        Ok(())
     }
 
     async fn remove_entry(&self, member: &str, key: &str, armed: &Armed) -> Result<()> {
@@ -178,10 +183,14 @@ impl Volumes for KubernetesPlatform {
             return self.run_on_storage(StorageTask::Unlock).await.map(drop);
         }
         let path = self.entry_path(member, key).await?;
-        match self.volumes.open_source(member).await? {
-            Some(data) => data.change(REMOVE_ENTRY, &[&path], b"", armed).await,
-            None => Ok(()),
+        let Some(data) = self.volumes.open_source(member).await? else {
+            return Ok(());
+        };
+        let second = self.locate_second_lock(member, key).await?;
+        for path in [path].into_iter().chain(second) {
+            data.change(REMOVE_ENTRY, &[&path], b"", armed).await?;
         }
+        Ok(())
     }
 
     async fn move_raft_aside(&self, member: &str, label: &str, armed: &Armed) -> Result<()> {

@@ -56,6 +56,21 @@ impl KubernetesPlatform {
         self.volumes.remove_helper(member).await
     }
 
+    /// Returns a further file that gets the migration lock of a data directory.
+    ///
+    /// From 0.30 on the chart's default is a store there, which would start empty. A store that the
+    /// release is configured for has a lock of its own.
+    pub(crate) async fn locate_second_lock(
+        &self,
+        member: &str,
+        key: &str,
+    ) -> Result<Option<String>> {
+        let has_one = key == MIGRATION_LOCK
+            && self.volumes.source.get().is_none()
+            && !self.is_on_pebbledb(member).await?;
+        Ok(has_one.then(|| format!("{}/{PEBBLEDB_LOCK}", StorageKind::Pebbledb.name())))
+    }
+
     /// Returns the path of an entry's file in the data directory.
     ///
     /// In a store only the migration lock has one.

@@ -22,14 +22,15 @@ const LIST_STORES: &str = include_str!("scripts/list_stores.sh");
 
 fn parse_store(line: &str) -> Option<FoundStore> {
     let (name, directory) = line.split_once(' ')?;
-    let name = match name.split_once('=') {
-        Some((name, lock)) => is_foreign_lock(lock.as_bytes()).then_some(name)?,
-        None => name,
+    let (name, is_locked) = match name.split_once('=') {
+        Some((name, lock)) => (name, !is_foreign_lock(lock.as_bytes())),
+        None => (name, false),
     };
     let all = [StorageKind::File, StorageKind::Pebbledb, StorageKind::Raft];
     Some(FoundStore {
         storage: all.into_iter().find(|it| it.name() == name)?,
         directory: directory.into(),
+        is_locked,
     })
 }
 
@@ -54,6 +55,15 @@ impl Stores for KubernetesPlatform {
         let output = data.shell.run(LIST_STORES, &args).await?;
         let output = String::from_utf8_lossy(&output);
         Ok(output.lines().unique().filter_map(parse_store).collect())
+    }
+
+    async fn hash_unused_store(
+        &self,
+        _: &str,
+        _: &FoundStore,
+        _: &dyn Meter,
+    ) -> Result<Option<DigestList>> {
+        Ok(None)
     }
 
     fn source_directory(&self) -> &SourceDirectory {

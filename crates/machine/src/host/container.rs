@@ -16,6 +16,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 pub(super) use self::compose::ComposeService;
+pub(super) use self::volume::is_generated;
 use super::names::WAY_BESIDE_DATA;
 use super::process::{Companions, RunningServer, ServerProcess, ServerSetup, is_bao};
 use super::program::{blocking, output, run, run_async};

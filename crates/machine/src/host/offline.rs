@@ -2,13 +2,16 @@
 //!
 //! baoctl runs where the data is, usually in a container of the server's own image.
 
+mod inspect;
 mod switch;
+mod volume;
 
 use std::fs::{File, TryLockError};
 use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+pub(super) use self::inspect::inspect;
 use super::configuration::Configuration;
 use super::installation::{Installation, Runner};
 use super::offline_server::{NAME, OfflineServer};
@@ -45,8 +48,8 @@ impl Installation {
                 config.parsed.kind(),
                 Ok(StorageKind::File | StorageKind::Raft)
             ),
-            "{file} has {storage} storage, and --config moves only file storage. If the data is still in files, write \
-             `storage \"file\"` with their path there. Otherwise see `baoctl docs other-storages`"
+            "{file} has {storage} storage, and --config moves only file storage. Keep that stanza: files of file \
+             storage lack each write since the server left them. `baoctl docs containers` names the ways to Raft"
         );
         Ok(self.locate_data(&config.parsed.path)?.join(WORK))
     }
@@ -59,13 +62,17 @@ impl HostPlatform {
             Runner::Offline(OfflineServer(config.to_vec())).describe(Path::new(""))?;
         let on_volume = installation.locate_work_on_volume()?;
         let work_dir = work_dir.map_or(on_volume, |it| installation.resolve(it));
-        check_is_own(&work_dir)?;
         Ok(Self::new(installation, work_dir))
     }
 
     /// True if the configuration has Raft storage, or a run has told the operator to write that.
     pub fn is_on_raft(&self) -> Result<bool> {
         Ok(self.configuration()?.parsed.storage == StorageKind::Raft.name())
+    }
+
+    /// Refuses the files of runs that another user has made, usually root.
+    pub fn check_runs_are_own(&self) -> Result<()> {
+        check_is_own(self.directory())
     }
 
     /// Refuses a store that a server has opened. Its lock also shows in another container.
@@ -81,7 +88,6 @@ impl HostPlatform {
     }
 }
 
-/// Refuses the files of runs that another user has made, usually root.
 fn check_is_own(work_dir: &Path) -> Result<()> {
     let is_closed = work_dir
         .read_dir()

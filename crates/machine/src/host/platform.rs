@@ -20,6 +20,7 @@ use baoctl_core::journal::Armed;
 use baoctl_core::model::{ClusterAddress, Finding, StorageKind, Target};
 use baoctl_platform::external::StorageTask;
 use baoctl_platform::standbys::ConsistentReads;
+use baoctl_platform::stores::offline::OfflineVolume;
 use baoctl_platform::{
     Backups, Clients, Jobs, PEBBLEDB_LOCK, Platform, Result, ScratchServer, SourceDirectory,
 };
@@ -213,6 +214,17 @@ impl Machine for HostPlatform {
 
     fn needs_fence(&self) -> bool {
         self.is_offline()
+    }
+
+    fn offline_volume(&self) -> Option<&dyn OfflineVolume> {
+        self.is_offline().then_some(self)
+    }
+
+    fn finish_switch(&self) -> Result<()> {
+        if self.is_offline() {
+            self.write_recorded_switch()?;
+        }
+        Ok(())
     }
 
     async fn run_on_storage(&self, task: StorageTask) -> Result<bool> {

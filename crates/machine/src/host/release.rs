@@ -15,8 +15,8 @@ use crate::local::Machine;
 use baoctl_core::files;
 use baoctl_core::journal::Armed;
 use baoctl_core::model::{Meter, StorageKind, quote};
-use baoctl_platform::config::disable_standby_reads;
 use baoctl_platform::config::seal::{from_record, to_record};
+use baoctl_platform::config::{disable_standby_reads, quote as quote_text};
 use baoctl_platform::prelude::*;
 use baoctl_platform::standbys::Standbys;
 use baoctl_platform::{
@@ -70,6 +70,10 @@ impl ReleaseControl for HostPlatform {
         let file = config.file.display();
         if self.is_manual(&config)? {
             return Ok(vec![format!("print the change of {file}: storage raft")]);
+        } else if self.is_offline() {
+            return Ok(vec![format!(
+                "write {file} once the store is in place: storage raft"
+            )]);
         }
         Ok(vec![
             format!("write {file}: storage raft"),
@@ -212,7 +216,12 @@ impl HostPlatform {
         config: &Configuration,
         previous: &PreviousRelease,
     ) -> Result<Option<ReturnedFile>> {
-        if kind_of(config) != StorageKind::Raft || config.revision() == previous.revision {
+        // The operator has switched an offline server, and may have edited its text since.
+        let is_unswitched = self.is_offline() && previous.content.is_none();
+        if kind_of(config) != StorageKind::Raft
+            || config.revision() == previous.revision
+            || is_unswitched
+        {
             return Ok(None);
         }
         let saved = self.saved(&previous.revision);
@@ -227,6 +236,10 @@ impl HostPlatform {
         let mut old = String::from_utf8_lossy(&old).into_owned();
         if self.is_offline() {
             old = from_record(&old, &config.text)?;
+            // The volume may be mounted at another path by now.
+            let before = config.with_text(old.clone())?.parsed.path;
+            let [before, now] = [&before, &config.parsed.path].map(|it| quote_text(it));
+            old = old.replace(&before, &now);
         }
         let old = config.with_text(old)?;
         let switch = RaftSwitch::new(1, config.parsed.max_entry_size);
@@ -255,7 +268,9 @@ impl HostPlatform {
         if !self.is_offline() {
             return Ok(files::replace_content(&now.file, text.as_bytes())?);
         }
-        self.write_if_possible(now, text)?;
+        if switch.is_none() {
+            self.write_if_possible(now, text)?;
+        }
         self.record_switch(switch)
     }
 
@@ -296,7 +311,7 @@ impl HostPlatform {
     ) -> Result<Option<(String, Vec<String>)>> {
         let (config, name) = (self.configuration()?, &self.installation.name);
         let store = self.files(name)?.data().join("vault.db");
-        if config.parsed.storage == StorageKind::Raft.name() || !store.exists() {
+        if config.parsed.storage == StorageKind::Raft.name() || !store.is_file() {
             return Ok(None);
         }
         let mut text = config.on_raft(&RaftSwitch::new(1, max_entry_size), &self.installation)?;

@@ -3,6 +3,9 @@
 //! File storage has no lock, and a server reads the migration lock only at its start. But it opens
 //! each file by its path. So each directory of the data moves aside, and a plain file takes its name:
 //! from then on every read and write fails, also those of root.
+//!
+//! A server on Raft would start empty beside the fence. So a directory has the name of its store,
+//! until the store takes that place.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
@@ -11,23 +14,32 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use rustix::io::Errno;
 
+use super::data_dir;
+use super::volume::{RAFT, names};
 use baoctl_core::files::{self, file_error};
 use baoctl_platform::{Result, bail};
 use baoctl_storage::data_dir::STORES;
 
 /// The directory with the data behind the fence.
-pub(super) const ASIDE: &str = "file-aside";
+pub(crate) const ASIDE: &str = "file-aside";
 /// It moves first and returns last: no server starts without it.
 const CORE: &str = "core";
+/// It has only the salts of audit devices, and is a usual place for their logs.
+const AUDIT: &str = "audit";
 const NOTE: &str = "baoctl has moved this directory into file-aside, and its data to Raft.\n\
                     Leave this file here: it keeps a server on file storage from starting.\n";
 
 /// Exchanges two paths at once.
 type Exchange = fn(&Path, &Path) -> rustix::io::Result<()>;
 
+/// True if the fence stands, or a part of it.
+pub(crate) fn is_raised(data: &Path) -> bool {
+    data.join(CORE).is_file()
+}
+
 /// Returns the directory with the files of file storage.
-pub(super) fn locate_files(data: &Path) -> PathBuf {
-    if data.join(CORE).is_file() {
+pub(crate) fn locate_files(data: &Path) -> PathBuf {
+    if is_raised(data) {
         data.join(ASIDE)
     } else {
         data.to_owned()
@@ -35,8 +47,81 @@ pub(super) fn locate_files(data: &Path) -> PathBuf {
 }
 
 /// Moves the data behind the fence, and finishes an interrupted move.
-pub(super) fn raise(data: &Path) -> Result<()> {
+pub(crate) fn raise(data: &Path) -> Result<()> {
+    lock_raft(data)?;
     raise_with(data, exchange)
+}
+
+/// True if a directory has the name of the Raft store.
+pub(crate) fn is_raft_locked(data: &Path) -> bool {
+    data.join(RAFT[0]).is_dir()
+}
+
+/// Keeps a server on Raft from starting empty. It does nothing beside a store.
+pub(super) fn lock_raft(data: &Path) -> Result<()> {
+    let lock = data.join(RAFT[0]);
+    if !lock.exists() {
+        files::create_private_directory(&lock)?;
+        files::copy_owner(data, &lock)?;
+        files::sync_directory(data)?;
+    }
+    Ok(())
+}
+
+/// Moves a Raft file into the data directory. The store takes the place of its lock.
+pub(super) fn place_raft_file(from: &Path, data: &Path, name: &str) -> Result<()> {
+    let place = data.join(name);
+    if name == RAFT[0] && is_raft_locked(data) {
+        if exchange(from, &place).is_ok() {
+            return Ok(files::remove_directory(from)?);
+        }
+        files::remove_directory(&place)?;
+    }
+    Ok(fs::rename(from, place).map_err(file_error("move", from))?)
+}
+
+/// Lists the directories that move as a whole, with every file in them.
+pub(crate) fn list_moving(data: &Path) -> Result<Vec<PathBuf>> {
+    let has_log = has_log(data)?;
+    let names = list_names().filter(|it| *it != AUDIT || !has_log);
+    Ok(names.map(|it| data.join(it)).collect())
+}
+
+/// Lists the directories with the salts of audit devices.
+fn list_salts(audit: &Path) -> Result<Vec<String>> {
+    let mut found = names(audit)?;
+    found.retain(|it| audit.join(it).join("_salt").is_file());
+    Ok(found)
+}
+
+/// True if `audit` has more than salts. It then stays a directory, so that the server logs as before.
+fn has_log(data: &Path) -> Result<bool> {
+    let audit = data.join(AUDIT);
+    Ok(audit.is_dir() && names(&audit)?.len() > list_salts(&audit)?.len())
+}
+
+/// Moves the salts from one directory `audit` to the other. One that is in both stays in both.
+fn move_salts(from: &Path, to: &Path) -> Result<()> {
+    for name in list_salts(from)? {
+        if !to.exists() {
+            files::create_private_directory(to)?;
+            files::copy_owner(from, to)?;
+        }
+        if !to.join(&name).exists() {
+            files::rename(&from.join(&name), &to.join(name))?;
+        }
+    }
+    Ok(())
+}
+
+/// Removes what a cleanup has left behind an earlier fence, which is only its lock.
+fn remove_earlier_lock(aside: &Path) -> Result<()> {
+    let core = aside.join(CORE);
+    if core.is_dir() && names(&core)? == ["_migration"] {
+        files::remove_file(&data_dir::entry_file(aside, data_dir::MIGRATION_LOCK)?)?;
+        fs::remove_dir(&core).map_err(file_error("remove", &core))?;
+    }
+    Ok(())
 }
 
 /// Moves the data back, and finishes an interrupted move. Without a fence it does nothing.
@@ -57,9 +142,15 @@ fn raise_with(data: &Path, exchange: Exchange) -> Result<()> {
     if !aside.exists() {
         files::create_private_directory(&aside)?;
         files::copy_owner(&data.join(CORE), &aside)?;
+    } else if !is_raised(data) {
+        remove_earlier_lock(&aside)?;
     }
     for name in list_names() {
         let (top, moved) = (data.join(name), aside.join(name));
+        if name == AUDIT && has_log(data)? {
+            move_salts(&top, &moved)?;
+            continue;
+        }
         while !top.is_file() {
             if top.is_dir() {
                 check_is_only_one(&top, &moved)?;
@@ -83,7 +174,10 @@ fn lower_with(data: &Path, exchange: Exchange) -> Result<()> {
     }
     for name in list_names().rev() {
         let (top, moved) = (data.join(name), aside.join(name));
-        if moved.is_dir() {
+        if name == AUDIT && top.is_dir() && moved.is_dir() {
+            move_salts(&moved, &top)?;
+            let _ = fs::remove_dir(&moved);
+        } else if moved.is_dir() {
             check_is_only_one(&top, &moved)?;
             write_note(&top).map_err(file_error("write", &top))?;
             swap(&moved, &top, exchange)?;
@@ -107,10 +201,11 @@ fn write_note(path: &Path) -> io::Result<()> {
 
 /// Puts a directory in the place of a note. The caller finds the note in its place, or nothing.
 ///
-/// NFS and some shared directories of virtual machines cannot exchange two names.
+/// NFS and some shared directories of virtual machines cannot exchange two names. Docker Desktop
+/// tries a plain rename instead.
 fn swap(directory: &Path, note: &Path, exchange: Exchange) -> Result<()> {
     let moved = match exchange(directory, note) {
-        Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP) => {
+        Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP | Errno::NOTDIR) => {
             fs::remove_file(note).and_then(|()| fs::rename(directory, note))
         }
         exchanged => exchanged.map_err(io::Error::from),
@@ -133,9 +228,12 @@ fn check_is_only_one(top: &Path, moved: &Path) -> Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::local::volume::names;
 
-    const WAYS: [Exchange; 2] = [exchange, |_, _| Err(Errno::INVAL)];
+    const WAYS: [Exchange; 3] = [
+        exchange,
+        |_, _| Err(Errno::INVAL),
+        |one, other| rustix::fs::rename(one, other),
+    ];
 
     /// Writes as a server does.
     fn put(data: &Path, directory: &str) -> io::Result<()> {
@@ -190,9 +288,27 @@ mod tests {
                 assert!(put(data, "sys/token").is_err());
             }
             lower(data).unwrap();
-            assert_eq!(names(data).unwrap(), ["core", "logical", "sys"]);
+            let mut left = names(data).unwrap();
+            left.retain(|it| it != RAFT[0]);
+            assert_eq!(left, ["core", "logical", "sys"]);
             assert!(data.join("sys/token/_entry").is_file());
         }
+    }
+
+    #[test]
+    fn audit_log_stays_in_its_place_and_the_salts_move() {
+        let data = create_data();
+        let data = data.path();
+        fs::create_dir_all(data.join("audit/device")).unwrap();
+        for file in ["audit/device/_salt", "audit/audit.log"] {
+            fs::write(data.join(file), "").unwrap();
+        }
+        raise(data).unwrap();
+        assert_eq!(names(&data.join(AUDIT)).unwrap(), ["audit.log"]);
+        assert!(data.join("file-aside/audit/device/_salt").is_file());
+        lower(data).unwrap();
+        assert_eq!(names(&data.join(AUDIT)).unwrap(), ["audit.log", "device"]);
+        assert!(!data.join(ASIDE).exists());
     }
 
     #[test]

@@ -13,6 +13,7 @@ use super::topology::Member;
 use baoctl_bao::{HttpNode, Node};
 use baoctl_core::model::Meter;
 use baoctl_platform::external::StorageTask;
+use baoctl_platform::stores::offline::OfflineVolume;
 use baoctl_platform::{Error, Instance, Result, Servers, SourceDirectory, Volumes};
 
 /// Time for a started server until its API answers.
@@ -61,6 +62,14 @@ pub(crate) trait Machine: Servers + Volumes + Sized {
     /// True if a server that baoctl cannot stop may still run on the source's data.
     fn needs_fence(&self) -> bool {
         false
+    }
+    /// Returns the volume of such a server.
+    fn offline_volume(&self) -> Option<&dyn OfflineVolume> {
+        None
+    }
+    /// Writes a switch of the configuration that has waited for the Raft store.
+    fn finish_switch(&self) -> Result<()> {
+        Ok(())
     }
     /// True if the source keeps its data in a `pebbledb` store.
     fn is_on_pebbledb(&self) -> Result<bool>;

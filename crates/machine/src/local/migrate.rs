@@ -1,6 +1,5 @@
 //! `bao operator migrate` from a member's data directory to its Raft files.
 
-use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Stdio;
@@ -40,8 +39,7 @@ pub(super) async fn migrate(
     files::copy_owner(&machine.owner_model(member)?, &output)?;
     volume::move_raft_aside(&node.data(), label)?;
     for name in RAFT {
-        let from = output.join(name);
-        fs::rename(&from, node.data().join(name)).map_err(file_error("move", &from))?;
+        super::fence::place_raft_file(&output.join(name), &node.data(), name)?;
     }
     files::sync_directory(&node.data())?;
     Ok(files::remove_directory(&node.migration())?)

@@ -3,7 +3,7 @@
 mod binary;
 mod config;
 mod data_dir;
-mod fence;
+pub(super) mod fence;
 pub(super) mod json;
 mod known_version;
 mod layout;
@@ -43,4 +43,4 @@ pub use protection::Protection;
 pub use sample::{Sample, SampleData, SampleOptions, make_source, start_on_copy, verify};
 pub(super) use servers::{discard_own_scratch, start_own_scratch};
 pub(super) use topology::Member;
-pub(super) use volume::NODE_ID;
+pub(super) use volume::{NODE_ID, RAFT, has_store, names};

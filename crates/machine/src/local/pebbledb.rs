@@ -25,11 +25,13 @@ use baoctl_platform::prelude::*;
 use baoctl_platform::{Result, bail};
 use baoctl_storage::barrier::offline::EntryEdits;
 use baoctl_storage::data_dir::encode;
-use baoctl_storage::{Digest, DigestList};
+use baoctl_storage::{Digest, DigestList, SourceState};
 
 /// Attempts to copy a store that changes meanwhile.
 const ATTEMPTS: u32 = 50;
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+/// The logs of a store with a keyring are larger: 9 KiB right after the initialisation.
+const EMPTY_LOGS: u64 = 256;
 /// Storage types in a configuration.
 const FILE: &str = "file";
 const PEBBLEDB: &str = "pebbledb";
@@ -107,6 +109,43 @@ pub(super) async fn convert_store(
     files::remove_directory(&work)?;
     list.save(&manifest)?;
     Ok(converted)
+}
+
+/// Hashes any store as a data directory, and leaves nothing in `work_dir`.
+///
+/// An empty store needs no program that can read it.
+pub(super) async fn hash_unused_store(
+    program: &Path,
+    store: &Path,
+    work_dir: &Path,
+    meter: &dyn Meter,
+) -> Result<DigestList> {
+    let has_entries = |name: &String| {
+        let is_long = || {
+            store
+                .join(name)
+                .metadata()
+                .is_ok_and(|it| it.len() > EMPTY_LOGS)
+        };
+        matches!(name.rsplit('.').next(), Some("sst" | "blob")) || name.ends_with(LOG) && is_long()
+    };
+    if !sizes(store)?.keys().any(has_entries) {
+        return Ok(DigestList::default());
+    }
+    let (is_new, work) = (!work_dir.exists(), work_dir.join("unused-store"));
+    let node = NodeFiles::new(&work, PEBBLEDB).with_data(store.to_owned());
+    let hashed = async {
+        let data = convert_store(program, &node.with_store_at_top(), meter).await?;
+        let hash = move |relay: &_| data_dir::manifest(&data, SourceState::Live, None, relay);
+        blocking(meter, hash).await
+    };
+    let hashed = hashed.await;
+    files::remove_directory(&work)?;
+    if is_new {
+        // It stays if another command has begun to use it.
+        let _ = fs::remove_dir(work_dir);
+    }
+    hashed
 }
 
 /// Passes progress on, and counts the entries.

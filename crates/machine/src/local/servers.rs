@@ -89,8 +89,14 @@ impl Servers for AnyMachine {
             self.stop_server(member, armed).await?;
         }
         // A supervisor that has started one again must not hold up a rollback.
-        let move_files = |it: &String| move_raft_aside(&self.files(it)?.data(), label);
-        members.iter().try_for_each(move_files)
+        for member in members {
+            let data = self.files(member)?.data();
+            move_raft_aside(&data, label)?;
+            if self.needs_fence() {
+                super::fence::lock_raft(&data)?;
+            }
+        }
+        Ok(())
     }
 
     async fn force_restart(&self, member: &str, armed: &Armed) -> Result<bool> {

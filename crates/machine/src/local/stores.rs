@@ -6,19 +6,20 @@ use std::path::{Path, PathBuf};
 use async_trait::async_trait;
 use duplicate::duplicate_item;
 
-use super::data_dir;
 use super::machine::Machine;
-use super::pebbledb::convert_store;
+use super::pebbledb::{convert_store, hash_unused_store};
 use super::platform::LocalPlatform;
 use super::relay::blocking;
-use super::volume::{RAFT, is_foreign, names};
+use super::volume::{RAFT, has_store, is_foreign, names};
+use super::{data_dir, fence};
 use crate::host::HostPlatform;
 use baoctl_core::files;
 use baoctl_core::journal::Armed;
 use baoctl_core::model::{Meter, StorageKind};
 use baoctl_platform::stores::USUAL_NAMES;
+use baoctl_platform::stores::offline::OfflineVolume;
 use baoctl_platform::{FoundStore, PEBBLEDB_LOCK, Result, SourceDirectory, Stores};
-use baoctl_storage::data_dir::is_foreign_lock;
+use baoctl_storage::data_dir::{is_foreign_lock, store_contents};
 use baoctl_storage::{DigestList, SourceState};
 
 /// Lists the stores at the top of one directory.
@@ -26,10 +27,10 @@ fn find_stores(directory: &Path) -> Vec<FoundStore> {
     let has = |name: &str| directory.join(name).is_file();
     let mut names = names(directory).unwrap_or_default().into_iter();
     let has_manifest = names.any(|it| it.starts_with("MANIFEST-"));
-    let lock = directory.join("core/_migration");
-    let is_moved = lock.is_file() && !std::fs::read(lock).is_ok_and(|it| is_foreign_lock(&it));
+    let files = fence::locate_files(directory);
+    let is_closed = fence::is_raised(directory) || has_run_lock(&files);
     let kinds = [
-        (StorageKind::File, has("core/_keyring") && !is_moved),
+        (StorageKind::File, files.join("core/_keyring").is_file()),
         (StorageKind::Pebbledb, has_manifest && !has(PEBBLEDB_LOCK)),
         (StorageKind::Raft, has(RAFT[0])),
     ];
@@ -38,8 +39,14 @@ fn find_stores(directory: &Path) -> Vec<FoundStore> {
         .map(|it| FoundStore {
             storage: it.0,
             directory: directory.to_owned(),
+            is_locked: it.0 == StorageKind::File && is_closed,
         })
         .collect()
+}
+
+fn has_run_lock(files: &Path) -> bool {
+    let lock = files.join("core/_migration");
+    lock.is_file() && !std::fs::read(lock).is_ok_and(|it| is_foreign_lock(&it))
 }
 
 #[duplicate_item(AnyMachine; [LocalPlatform]; [HostPlatform])]
@@ -63,6 +70,32 @@ impl Stores for AnyMachine {
         all.retain(|it| !it.is_symlink());
         all.extend([above.to_owned(), own.clone()]);
         Ok(all.iter().flat_map(|it| find_stores(it)).collect())
+    }
+
+    async fn hash_unused_store(
+        &self,
+        _: &str,
+        store: &FoundStore,
+        meter: &dyn Meter,
+    ) -> Result<Option<DigestList>> {
+        let directory = &store.directory;
+        if store.storage == StorageKind::Pebbledb {
+            let (program, work) = (self.program(), self.directory());
+            return hash_unused_store(&program, directory, work, meter)
+                .await
+                .map(Some);
+        } else if !has_store(directory) {
+            return Ok(Some(DigestList::default()));
+        }
+        let file = directory.join(RAFT[0]);
+        blocking(meter, move |_| {
+            Ok(Some(store_contents::hash_as_files(&file)?))
+        })
+        .await
+    }
+
+    fn offline(&self) -> Option<&dyn OfflineVolume> {
+        self.offline_volume()
     }
 
     fn source_directory(&self) -> &SourceDirectory {

@@ -25,7 +25,7 @@ use baoctl_storage::data_dir::STORES;
 use baoctl_storage::{DigestList, SavedStore, SourceState, StoreVoter};
 
 /// The Raft files in a data directory: the state, and a directory with log and snapshots.
-pub(super) const RAFT: [&str; 2] = ["vault.db", "raft"];
+pub(crate) const RAFT: [&str; 2] = ["vault.db", "raft"];
 /// The file with the name of a Raft server that has none in its configuration.
 pub(crate) const NODE_ID: &str = "node-id";
 /// The prefix of directories with Raft files that were moved aside.
@@ -123,7 +123,11 @@ impl Volumes for AnyMachine {
             return Ok(());
         }
         if key == data_dir::MIGRATION_LOCK {
-            fence::lower(&self.files(member)?.data())?;
+            let data = self.files(member)?.data();
+            if self.needs_fence() {
+                fence::lock_raft(&data)?;
+            }
+            fence::lower(&data)?;
         }
         let path = self.entry_file(member, key)?;
         files::remove_file(&path)?;
@@ -147,6 +151,10 @@ impl Volumes for AnyMachine {
         to: &Path,
         meter: &dyn Meter,
     ) -> Result<Option<SavedStore>> {
+        // A log may be all that is left, and no server repairs an offline one's files.
+        if self.needs_fence() && !has_store(&self.files(member)?.data()) {
+            return Ok(None);
+        }
         self.save_moved_store(member, "", to, meter).await
     }
 
@@ -215,15 +223,16 @@ impl Volumes for AnyMachine {
         blocking(meter, move |_| {
             files::remove_directory(&directory)?;
             files::create_private_directory(&directory)?;
-            let (staged, place) = (directory.join(RAFT[0]), data.join(RAFT[0]));
+            let staged = directory.join(RAFT[0]);
             move_to_volume(&store, &staged)?;
             files::copy_owner(&owner, &staged)?;
             move_raft_aside(&data, &label)?;
-            fs::rename(&staged, place).map_err(file_error("move", &staged))?;
+            fence::place_raft_file(&staged, &data, RAFT[0])?;
             files::sync_directory(&data)?;
             Ok(files::remove_directory(&directory)?)
         })
-        .await
+        .await?;
+        self.finish_switch()
     }
 
     async fn stage_data(
@@ -268,6 +277,20 @@ fn move_to_volume(from: &Path, to: &Path) -> Result<()> {
     Ok(())
 }
 
+/// True if a directory has a Raft store. A server that is killed at its first start leaves an empty file.
+pub(crate) fn has_store(data: &Path) -> bool {
+    let store = data.join(RAFT[0]).metadata();
+    store.is_ok_and(|it| it.is_file() && it.len() > 0)
+}
+
+/// Lists the Raft files of a data directory. The lock in the place of the store is none.
+fn list_raft_files(data: &Path) -> Result<Vec<String>> {
+    let is_lock = |name: &str| name == RAFT[0] && fence::is_raft_locked(data);
+    let mut found = names(data)?;
+    found.retain(|name| RAFT.contains(&name.as_str()) && !is_lock(name));
+    Ok(found)
+}
+
 /// True if a directory holds entries of file storage.
 fn has_entries(data: &Path) -> Result<bool> {
     let is_data = |name: &String| name.starts_with('_') && !NOT_DATA.contains(&name.as_str());
@@ -295,7 +318,7 @@ fn inspect(data: &Path, store: &Path) -> Result<Volume> {
         exists: data.exists(),
         file_data: has_entries(&fence::locate_files(data))?,
         pebbledb_data: self::names(store)?.iter().any(is_of_store),
-        raft_files: names.iter().any(|name| RAFT.contains(&name.as_str())),
+        raft_files: !list_raft_files(data)?.is_empty(),
         raft_aside: aside.cloned().collect(),
         other_files,
         free_bytes: space.f_bavail.saturating_mul(space.f_frsize),
@@ -312,8 +335,7 @@ pub(super) fn move_raft_aside(data: &Path, label: &str) -> Result<()> {
             "{label:?} cannot be used in a directory's name; use letters, digits, '-', '_' and '.'"
         );
     }
-    let mut present = names(data)?;
-    present.retain(|name| RAFT.contains(&name.as_str()));
+    let present = list_raft_files(data)?;
     if present.is_empty() {
         return Ok(());
     }
@@ -340,12 +362,12 @@ fn return_raft_files(data: &Path, label: &str) -> Result<()> {
     let rename = |from: &Path, to: &Path| fs::rename(from, to).map_err(file_error("move", from));
     for name in names(&from)? {
         let place = data.join(&name);
-        if place.exists() {
+        if list_raft_files(data)?.contains(&name) {
             files::create_private_directory(&replaced)?;
             files::copy_owner(data, &replaced)?;
             rename(&place, &replaced.join(&name))?;
         }
-        rename(&from.join(&name), &place)?;
+        fence::place_raft_file(&from.join(&name), data, &name)?;
     }
     files::remove_directory(&from)?;
     Ok(files::sync_directory(data)?)
@@ -358,7 +380,7 @@ pub(super) fn is_foreign(name: &str) -> bool {
 }
 
 /// Returns the sorted names in a directory; none if it does not exist.
-pub(super) fn names(directory: &Path) -> Result<Vec<String>> {
+pub(crate) fn names(directory: &Path) -> Result<Vec<String>> {
     let entries = match data_dir::list(directory) {
         Err(error) if is_missing(&error.source) => Vec::new(),
         entries => entries?,

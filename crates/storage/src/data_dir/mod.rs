@@ -11,6 +11,7 @@ mod members;
 mod pack;
 mod read;
 mod select;
+pub mod store_contents;
 mod tarball;
 #[cfg(test)]
 mod tests;

@@ -16,6 +16,8 @@ use baoctl_bao::Node;
 ///
 /// They are a tar, a temporary file and a snapshot; the fourth is for servers on that volume.
 const COPIES: u64 = 4;
+/// Bytes that an entry takes in a tar beside its value.
+const ARCHIVED_ENTRY: u64 = 1024;
 /// Room for the first entries of a Raft log: its file grows in steps of 16 MiB.
 const RAFT_LOG: u64 = 32 << 20;
 
@@ -171,7 +173,8 @@ async fn check_token(node: &dyn Node, token: &SecretString) -> Result<()> {
 fn check_free_space(ctx: &Context, members: u64) -> Result<()> {
     let directory = ctx.platform.run_dir();
     let free = free_bytes(directory)?;
-    let needed = ctx.fact::<Source>()?.bytes * COPIES * members;
+    let source = ctx.fact::<Source>()?;
+    let needed = (source.bytes * COPIES + source.entries * ARCHIVED_ENTRY) * members;
     ensure!(
         free >= needed,
         "{} has {} free, and the sealed copy needs {}: free some space there and resume (nothing \

@@ -9,6 +9,7 @@ use super::parity::exact::choose_compared;
 use super::run_files::SealedCopyFiles;
 use crate::action::prelude::*;
 use baoctl_checks::context::last_copy::CopyContents;
+use baoctl_platform::stores::offline::RaftStore;
 use baoctl_storage::DigestList;
 use baoctl_storage::barrier::offline::is_of_mount_table;
 use baoctl_storage::key::is_of_clients;
@@ -118,15 +119,40 @@ pub async fn find_served_store(ctx: &Context) -> Result<Option<String>> {
 }
 
 /// True if an offline server was unsealed on a store with the source's data.
-pub async fn has_led_on_store(ctx: &Context) -> Result<bool> {
-    let Some(store) = ctx.read_offline_store().await? else {
+pub fn has_led_on_store(ctx: &Context) -> Result<bool> {
+    let Some(state) = ctx.read_offline_state()? else {
         return Ok(false);
     };
-    let values = SealedCopyFiles::of(ctx).values;
-    let sealed = blocking(move || DigestList::load(&values)).await;
-    // A cleanup that was interrupted has removed the list, after this same test.
-    let is_same = |entries| CopyContents { entries, index: 0 }.is_of_same_cluster(&store);
-    Ok(store.has_led() && sealed.map_or(ctx.state.is_cleaning_up(), is_same))
+    match &state.raft {
+        RaftStore::Unreadable(why) => bail!("cannot read the Raft store: {why}"),
+        RaftStore::Found { has_led, .. } => Ok(*has_led && state.may_have_own_store()),
+        RaftStore::Missing | RaftStore::Locked | RaftStore::Empty => Ok(false),
+    }
+}
+
+/// Returns why an offline server is not known to have become active on its store, if it is not.
+///
+/// A leader that fails to set up its mounts or audit devices tries again each second, and leaves an
+/// entry each time. An active one removes those. Source: `waitForLeadership` in `vault/ha.go`.
+pub async fn find_offline_obstacle(ctx: &Context) -> Result<Option<String>> {
+    /// A server that was killed leaves an entry too.
+    const FEW: usize = 2;
+    if !has_led_on_store(ctx)? {
+        let why = "no server was unsealed on the Raft store yet. Start and unseal the server first";
+        return Ok(Some(why.to_owned()));
+    }
+    let store = ctx.read_offline_store().await?.unwrap_or_default();
+    let tries = store
+        .entries
+        .keys()
+        .filter(|it| it.starts_with("core/leader/"))
+        .count();
+    Ok((tries > FEW).then(|| {
+        format!(
+            "the server has won {tries} elections on the Raft store without becoming active: its log says why after \
+             `post-unseal setup failed`. Repeat the command once it has served for a while"
+        )
+    }))
 }
 
 /// Returns why a store may have writes of clients, before a rollback moves it aside.

@@ -8,8 +8,8 @@ use baoctl_bao::SealStatus;
 use baoctl_core::model::StorageKind;
 use baoctl_platform::ReturnToRaft;
 
-/// The words of a server that finds the migration lock.
-const LOCKED: &str = "migration in progress";
+/// The words of a server that finds the migration lock, on file storage and on `pebbledb`.
+const LOCKED: [&str; 2] = ["migration in progress", "moved-to-raft"];
 
 /// Says how a release that has old values again returns to those that its data needs.
 pub async fn find_set_back(ctx: &Context) -> Result<Option<ReturnToRaft>> {
@@ -59,7 +59,9 @@ pub async fn is_set_back(ctx: &Context) -> Result<bool> {
     };
     let Some(volume) = volume else {
         let log = ctx.read_log(&first, LOG_LINES).await;
-        let is_locked = log.iter().any(|it| it.contains(LOCKED));
+        let is_locked = log
+            .iter()
+            .any(|it| LOCKED.iter().any(|words| it.contains(words)));
         return Ok(history.is_moved || is_locked && history.cluster_id.is_some());
     };
     let has_lock = async || own_lock::has_lock_of_run(ctx).await;

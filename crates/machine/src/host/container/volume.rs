@@ -9,7 +9,7 @@ use baoctl_core::files::is_in_memory;
 const COMPOSE_FILES: &str = "com.docker.compose.project.config_files";
 
 /// True for a name that the engine has made up.
-fn is_generated(name: &str) -> bool {
+pub(in crate::host) fn is_generated(name: &str) -> bool {
     name.len() == 64 && name.bytes().all(|it| it.is_ascii_hexdigit())
 }
 

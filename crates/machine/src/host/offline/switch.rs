@@ -1,7 +1,8 @@
 //! Changes the configuration of an offline server, or leaves that to the operator.
 //!
 //! A record on the volume says that the run has switched it. The run then goes by the switched text,
-//! whether or not the file has it yet.
+//! whether or not the file has it yet: that gets it once the Raft store is in place. The record counts
+//! only while the fence stands.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -13,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::host::configuration::Configuration;
 use crate::host::platform::HostPlatform;
 use crate::host::writable::find_mount_point;
-use crate::local::{Machine, json};
+use crate::local::{Machine, fence, json};
 use baoctl_core::files::{self, file_error};
 use baoctl_core::model::StorageKind;
 use baoctl_platform::config::is_json;
@@ -44,13 +45,24 @@ impl HostPlatform {
 
     /// Returns the configuration as the operator is to write it, once a run has switched it.
     pub(in crate::host) fn add_recorded_switch(&self, now: Configuration) -> Result<Configuration> {
-        if now.parsed.storage == StorageKind::Raft.name() {
+        let data = self.installation.locate_data(&now.parsed.path)?;
+        if now.parsed.storage == StorageKind::Raft.name() || !fence::is_raised(&data) {
             return Ok(now);
         }
         match json::read::<SwitchRecord>(&self.locate_switch_record())? {
             Some(record) => self.switch_configuration(&now, record.max_entry_size),
             None => Ok(now),
         }
+    }
+
+    /// Writes the recorded switch into the file, if that is possible.
+    pub(in crate::host) fn write_recorded_switch(&self) -> Result<()> {
+        let now = Configuration::read(&self.installation)?;
+        let switched = self.add_recorded_switch(now.clone())?.text;
+        if switched == now.text {
+            return Ok(());
+        }
+        self.write_if_possible(&now, &switched)
     }
 
     fn switch_configuration(
