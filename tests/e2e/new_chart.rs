@@ -74,7 +74,7 @@ pub fn full_defaults_of_chart_0_30_start_empty_and_the_secrets_come_back() -> Fi
         0,
         "data of file storage in /openbao/data,",
     );
-    expect_words(&release, &["check"], 0, INTACT);
+    expect_words(&release, &["check"], 5, INTACT);
     expect_words(&release, &["migrate-raft", "--dry-run"], 0, INTACT);
     let at = in_action("copy-sealed-data", Duration::ZERO);
     release

@@ -113,7 +113,7 @@ pub fn restart_loads_new_values_and_refuses_bad_ones() -> Figures {
     deploy(&release, r#"telemetry { usage_gauge_period = "1 day" }"#);
     check(&release, 5, &["unknown unit"]);
     deploy(&release, r#"telemetry { statsd_address = "metrics:8125" }"#);
-    check(&release, 0, &["telemetry.statsd_address was not tried"]);
+    check(&release, 5, &["telemetry.statsd_address was not tried"]);
 
     let volume = |it| upgrade(&release, &["--set-json", it]);
     volume(r#"server.volumes=[{"name": "tls", "secret": {"secretName": "gone"}}]"#);

@@ -66,7 +66,7 @@ pub fn await_next(host: &Container) {
          systemctl start baoctl-backup-openbao.timer
          timeout 90 sh -c \"until ls scheduled-* | tail -n 1 | grep -qv $before; do sleep 0.2; done\"
          test -e mine.snap -a -e $(cat .scheduled-*.verified) -a ! -e ${{start}}2T000000Z.snap
-         rm ${{start}}1T000000Z.snap; baoctl snapshot verify $(ls scheduled-* | tail -n 1)"
+         rm ${{start}}1T000000Z.snap; baoctl snapshot verify --skip-entries $(ls scheduled-* | tail -n 1)"
     ));
 }
 

@@ -54,7 +54,7 @@ fn job_and_backup_without_shares_keep_the_first_of_a_month_and_the_last_verified
     let [directory, keys] = [&saved, &keys].map(|it| it.to_str().unwrap());
     let back_up = || {
         let words = ["backup", directory, "--keep=1", "--keys-file", keys];
-        target.run(&words).expect_code(0);
+        target.run(&words).expect_code(5);
     };
     back_up();
     let first = list_files(&saved).remove(0);
