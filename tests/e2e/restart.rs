@@ -115,10 +115,16 @@ pub fn restart_loads_new_values_and_refuses_bad_ones() -> Figures {
     deploy(&release, r#"telemetry { statsd_address = "metrics:8125" }"#);
     check(&release, 5, &["telemetry.statsd_address was not tried"]);
 
-    let volume = |it| upgrade(&release, &["--set-json", it]);
-    volume(r#"server.volumes=[{"name": "tls", "secret": {"secretName": "gone"}}]"#);
+    let patch = |operation: &str| {
+        let volume = r#"{"name": "tls", "secret": {"secretName": "gone"}}"#;
+        let patch = format!(
+            r#"[{{"op": "{operation}", "path": "/spec/template/spec/volumes/0", "value": {volume}}}]"#
+        );
+        release.kubectl(&["patch", "statefulset/openbao", "--type=json", "-p", &patch]);
+    };
+    patch("add");
     check(&release, 5, &["openbao-0 cannot read Secret gone"]);
-    volume("server.volumes=[]");
+    patch("remove");
     expect_no_restart_without_the_store(&release);
     Figures {
         client,

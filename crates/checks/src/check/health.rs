@@ -129,6 +129,17 @@ impl HealthCheck<'_> {
             _ => Level::Warn,
         };
         ctx.note(level, &situation.verdict);
+        found.extend(ctx.check_store_places().await?);
+        let is_in_place = !Verdict::of(&found.list, &[]).has_failure();
+        // Members that have left their stores behind look empty, and need no restore.
+        if !is_in_place && members.is_without_data() {
+            return Ok(HealthReport {
+                findings: found.list,
+                has_working_leader,
+                unloaded: Vec::new(),
+                next: Vec::new(),
+            });
+        }
         self.check_members(&members, &mut found)?;
         if has_working_leader {
             let member = situation.leader.clone().map_or_else(|| ctx.first(), Ok)?;
@@ -143,9 +154,6 @@ impl HealthCheck<'_> {
         if let Some(platform) = ctx.platform.surroundings() {
             found.extend(platform.inspect_initializers().await);
         }
-        let misplaced = ctx.check_store_places().await?;
-        let is_in_place = misplaced.is_empty();
-        found.extend(misplaced);
         // A volume that cannot be read has a finding of its own.
         if is_in_place
             && let Ok(stores) = VolumeStores::observe(ctx).await

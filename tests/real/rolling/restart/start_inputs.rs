@@ -54,7 +54,10 @@ fn member_is_not_restarted_into_a_directory_without_its_store() {
     move_store(&data, &own);
     restart(&target, FIRST).unwrap();
     let left = format!("has a store in {}, and starts without data", own.display());
-    target.run(&["check"]).expect_code(5).expect_words(&[&left]);
+    let checked = target.run(&["check"]);
+    checked.expect_code(5).expect_words(&[&left]);
+    let said = [&*checked.out, &checked.err].concat();
+    assert!(!said.contains("baoctl restore"), "{said}");
     run(&target, &["repair"])
         .expect_code(5)
         .expect_words(&[&left]);

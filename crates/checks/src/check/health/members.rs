@@ -28,6 +28,11 @@ pub(super) struct Members {
 }
 
 impl Members {
+    /// True if none has any data, so that only a restore would help.
+    pub(super) fn is_without_data(&self) -> bool {
+        self.survey.format_restore().is_some()
+    }
+
     /// True if it answers clients with the leader's data.
     fn serves(&self, member: &MemberSurvey) -> bool {
         let mut own = self
