@@ -196,7 +196,26 @@ pub(super) async fn prepare_migration(
             Ok(volume.report_no_work(output))
         }
         NextStart::New => Ok(volume.report_no_work(output)),
-        NextStart::Unswitched | NextStart::Blocked { .. } => volume.refuse(output, "migrate-raft"),
+        NextStart::Unswitched | NextStart::Blocked { .. } => {
+            let given_up = volume.ctx.inputs.given_up_storage.clone();
+            if let Some(writable) = writable.filter(|_| volume.next_start == NextStart::Unswitched)
+            {
+                writable
+                    .repeat_switch(&armed)
+                    .or_exit(Exit::Failed, &next)?;
+                if writable
+                    .read_state()
+                    .is_ok_and(|it| it.configured == StorageKind::Raft)
+                {
+                    let switched =
+                        "the configuration had file storage again, and has Raft storage now";
+                    show(output, Level::Warn, switched.to_owned());
+                    return Box::pin(prepare_migration(flags, output, given_up, is_dry_run)).await;
+                }
+            }
+            let flag = given_up.map_or_default(|it| format!(" --{LOSE_WRITES_OF} {it}"));
+            volume.refuse(output, &format!("migrate-raft{flag}"))
+        }
     }
 }
 

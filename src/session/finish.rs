@@ -26,6 +26,7 @@ use crate::report::{
 };
 use baoctl_actions::operation::{self, Service};
 use baoctl_actions::runbook::Loaded;
+use baoctl_checks::context::Context;
 use baoctl_checks::context::{
     Marker, Remedy, RestartFindings, RunInputs, SyncedClients, TestedAddresses,
 };
@@ -434,7 +435,7 @@ fn show_marks(record: Marker, journal: SharedJournal, observer: Arc<dyn Observer
 }
 
 /// Names the files of an offline server that another run has closed, and that a rollback has left so.
-fn describe_closed_files(ctx: &baoctl_checks::context::Context) -> Option<String> {
+fn describe_closed_files(ctx: &Context) -> Option<String> {
     let state = ctx.read_offline_state().ok()??;
     let files = state.files.as_ref().filter(|_| state.are_files_closed())?;
     Some(format!(

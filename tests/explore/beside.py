@@ -122,6 +122,8 @@ class Beside:
         if output.code == 0 and words[0] != "cleanup":
             self.follow_change(output)
             self.check_next_start(words[0])
+        elif words[0] != "rollback":
+            self.follow_change(output)
         return output
 
     def follow_change(self, output: Output) -> None:

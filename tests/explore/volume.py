@@ -159,7 +159,7 @@ class Volume:
     def list_stored(self) -> set[str]:
         """Returns the owed writes that the Raft store has. The names of entries are plain text."""
         store = self.data / "vault.db"
-        pages = store.read_bytes() if store.exists() else b""
+        pages = store.read_bytes() if store.is_file() else b""
         return {it for it in self.owed if f"/{it}".encode() in pages}
 
     def list_filed(self) -> set[str]:

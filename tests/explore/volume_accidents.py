@@ -23,7 +23,7 @@ def list_journals(volume: Volume) -> list[Path]:
 
 
 def has_store(volume: Volume) -> bool:
-    return (volume.data / "vault.db").exists()
+    return (volume.data / "vault.db").is_file()
 
 
 def has_files(volume: Volume) -> bool:
@@ -82,6 +82,8 @@ def move_back(volume: Volume) -> None:
 
 def migrate_by_hand(volume: Volume) -> None:
     """Tries `bao operator migrate` in the data directory, and returns to file storage."""
+    # After a rollback, an empty directory has the name of the store.
+    remove(volume.data / "vault.db")
     file = volume.directory / "explorer" / "migrate.hcl"
     source = volume.format_storage("storage_source", "file")
     destination = volume.format_storage("storage_destination", "raft")

@@ -137,11 +137,15 @@ impl Volume {
         server
     }
 
-    /// Starts a server, which must end by itself.
+    /// Starts a server, which must end by itself, or wait at the fence.
     #[track_caller]
     fn assert_no_start(&self, bao: &str) {
         let mut server = self.start(bao);
-        soon("its end", || server.0.try_wait().unwrap().is_some());
+        let log = || fs::read_to_string(self.target.log(SERVER)).unwrap();
+        soon("its end", || {
+            server.0.try_wait().unwrap().is_some()
+                || log().contains("core/_migration: not a directory")
+        });
     }
 
     /// Returns the contents of each file of the volume, and of the configuration.
@@ -376,7 +380,7 @@ fn variable_is_changed_by_hand_and_its_seal_key_stays_off_the_volume() {
     );
     drop(volume.serve(NEW, "raft"));
 
-    let output = volume.run(&["rollback", "--yes", "--lose-writes"]);
+    let output = volume.run(&["rollback", "migrate-raft", "--yes", "--lose-writes"]);
     let words = ["+storage \"file\"", WRITE_FILE];
     output.expect_code(0).expect_words(&words);
     fs::write(volume.config(), old).unwrap();

@@ -58,7 +58,7 @@ impl Volume {
 
     fn move_back(&self) {
         self.change(
-            "rm audit auth core logical namespaces sys; mv file-aside/* .; rm core/_migration",
+            "for it in file-aside/*; do rm \"${it#*/}\"; mv \"$it\" .; done; rm core/_migration",
         );
     }
 
@@ -109,7 +109,7 @@ fn store_that_the_server_has_left_for_its_files_is_compared() {
         volume
             .migrate(&[])
             .expect_code(5)
-            .expect_words(&["it lacks 1 entry", ASKS]);
+            .expect_words(&["is a copy of that data directory", ASKS]);
     }
     volume.migrate(&["--lose-writes-of=raft"]).expect_code(0);
     assert_eq!(volume.ask("raft", "GET", LATER), 200);
@@ -238,7 +238,8 @@ fn cleanup_needs_no_copies_and_a_store_that_is_lost_after_it_is_named() {
     refused
         .expect_code(5)
         .expect_words(&["was unsealed on its Raft store"]);
-    volume.run(&CLEAN_UP).expect_code(0);
+    let keys = ["--keys-file", &volume.keys_file()];
+    volume.run(&[&CLEAN_UP[..], &keys].concat()).expect_code(0);
     assert!(!volume.data().join("file-aside/logical").exists());
     volume.change("rm -r vault.db raft");
     volume
@@ -287,7 +288,10 @@ fn files_beside_a_later_pebbledb_store_move_only_with_a_flag() {
     );
     assert_eq!(volume.ask("pebbledb", "PUT", LATER), 204);
     volume.write_config(&old);
-    let words = ["has 1 more", "--lose-writes-of pebbledb"];
+    let words = [
+        "is a copy of that data directory",
+        "--lose-writes-of pebbledb",
+    ];
     volume.run(&["check"]).expect_code(5).expect_words(&words);
     assert!(!volume.data().join(".baoctl").exists());
     volume.migrate(&[]).expect_code(5).expect_words(&words);
@@ -319,6 +323,34 @@ fn configuration_with_another_node_id_is_refused() {
                 .expect_words(&["node_id = \"openbao\""]);
         }
     }
+}
+
+#[test]
+fn old_configuration_that_returns_is_switched_again_or_named() {
+    let volume = Volume::stopped(&[]);
+    let old = volume.read_config();
+    volume.migrate(&[]).expect_code(0);
+    let on_raft = volume.read_config();
+    volume.write_config(&old);
+    volume.run(&["check"]).expect_code(5);
+    volume.migrate(&[]).expect_code(0).expect_words(&[NOTHING]);
+    assert_eq!(volume.read_config(), on_raft);
+    volume.write_config(&old);
+    volume.change("rm -r .baoctl");
+    volume
+        .migrate(&[])
+        .expect_code(5)
+        .expect_words(&["make this change"]);
+}
+
+#[test]
+fn store_that_appears_in_an_open_run_does_not_get_behind_the_fence() {
+    let volume = Volume::stopped(&[]);
+    volume.migrate(&["--until=test-keys"]).expect_code(0);
+    volume.copy_by_hand("raft", &volume.data());
+    let resumed = volume.run(&["resume", "--yes"]);
+    resumed.expect_words(&["has got a Raft store since the checks"]);
+    assert!(volume.data().join("core").is_dir());
 }
 
 #[test]

@@ -6,6 +6,7 @@
 use super::prelude::*;
 use super::support::source::check_source_is_sealed;
 use baoctl_checks::context::own_lock::{KEY, encode_lock, find_own_lock, remove_own_lock};
+use baoctl_platform::stores::offline::RaftStore;
 
 /// See [`super::ActionSpec::WriteMigrationLock`].
 pub struct WriteMigrationLock;
@@ -60,6 +61,13 @@ impl Action for WriteMigrationLock {
         check_source_is_sealed(ctx).await?;
         let ctx = &ctx.of_source();
         let (first, lock) = (ctx.first()?, encode_lock(ctx));
+        // Beside the fence, such a store would count as the one that has replaced the files.
+        let raft = ctx.read_offline_state()?.map(|it| it.raft);
+        ensure!(
+            matches!(raft, None | Some(RaftStore::Missing | RaftStore::Locked)),
+            Remedy::RollBack,
+            "the volume has got a Raft store since the checks"
+        );
         ctx.platform.write_entry(&first, KEY, &lock, &armed).await?;
         if ctx.has_external_storage() {
             return Ok(describe_storage_lock(&StorageLock {}).into());

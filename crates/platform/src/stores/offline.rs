@@ -82,6 +82,8 @@ pub trait OfflineVolume: Send + Sync {
     fn may_have_left_store(&self) -> bool;
     /// Writes the migration lock into files that a Raft store has replaced, whole or not at all.
     fn close_files(&self, lock: &[u8], armed: &Armed) -> Result<()>;
+    /// Gives the configuration the switch of a finished run again, if its file can be written.
+    fn repeat_switch(&self, armed: &Armed) -> Result<()>;
     /// Finishes the fence of a run that cannot go on, and forgets its switch of the configuration.
     fn prepare_new_run(&self, armed: &Armed) -> Result<()>;
 }

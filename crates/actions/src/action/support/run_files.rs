@@ -82,7 +82,14 @@ pub(crate) async fn hash_run_file(path: &Path) -> Result<String> {
 
 /// Returns the options that convert all entries, with a temporary file beside those of the run.
 pub(crate) fn convert_options(ctx: &Context, phase: SourceState) -> ConvertOptions<'static> {
-    ConvertOptions::new(ReadOptions::new(phase), ctx.platform.run_dir())
+    let mut data = ReadOptions::new(phase);
+    // The checks have decided that the run takes over the files which an earlier one has locked.
+    data.migration_lock = ctx
+        .read_offline_state()
+        .ok()
+        .flatten()
+        .and_then(|it| it.lock);
+    ConvertOptions::new(data, ctx.platform.run_dir())
 }
 
 /// Returns the meter for a pass over the source's files, with their number as its total.

@@ -60,7 +60,8 @@ fn check_other_files(
         .filter(|it| it.contains('/'))
         .map(|it| installation.resolve(it));
     let mut found = named.find(|it| moving.iter().any(|top| it.starts_with(top)));
-    let mut pending = moving;
+    // A return by hand may have left some files of the fence.
+    let mut pending = Vec::from_iter(moving.into_iter().filter(|it| it.is_dir()));
     while found.is_none()
         && let Some(directory) = pending.pop().filter(|_| !fence::is_raised(data))
     {

@@ -111,6 +111,10 @@ impl OfflineVolume for HostPlatform {
         Ok(files::copy_owner(&core, &file)?)
     }
 
+    fn repeat_switch(&self, _: &Armed) -> Result<()> {
+        self.write_recorded_switch()
+    }
+
     fn prepare_new_run(&self, _: &Armed) -> Result<()> {
         let data = self.files(NAME)?.data();
         if fence::is_raised(&data) {
