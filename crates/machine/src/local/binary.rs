@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::io::AsyncReadExt;
 use tokio::process::Command;
 
-use baoctl_core::model::{StorageKind, parse_version};
+use baoctl_core::model::StorageKind;
 use baoctl_platform::{Error, Result, ensure};
 
 /// Output of `bao version` that is read: it is one line.
@@ -16,8 +16,7 @@ const VERSION_BYTES: u64 = 500;
 
 /// Finds the `bao` program, and returns its absolute path.
 ///
-/// In this order: `explicit`; `BAOCTL_BAO`; the newest `.cache/bao/*/bao` in the current directory
-/// that supports the storage; `PATH`.
+/// Only `explicit`, `BAOCTL_BAO` and `PATH` count, in this order: the program gets the unseal shares.
 pub fn find_bao(explicit: Option<&Path>, storage: StorageKind) -> Result<PathBuf> {
     let variable = std::env::var_os("BAOCTL_BAO").filter(|value| !value.is_empty());
     let named = explicit.map(|path| (path.to_owned(), "--bao"));
@@ -28,11 +27,13 @@ pub fn find_bao(explicit: Option<&Path>, storage: StorageKind) -> Result<PathBuf
         let why = format!("{by} names it, but there is no program at this path");
         return found.ok_or_else(|| missing(&path, &why));
     }
-    let searched = "it is not in --bao, BAOCTL_BAO or PATH";
-    newest_cached(Path::new(".cache/bao"), storage)
-        .or_else(find_on_path)
+    let searched = format!(
+        "it is not in --bao, BAOCTL_BAO or PATH, and {} storage needs it",
+        storage.name()
+    );
+    find_on_path()
         .and_then(|path| std::path::absolute(path).ok())
-        .ok_or_else(|| missing(Path::new("bao"), searched))
+        .ok_or_else(|| missing(Path::new("bao"), &searched))
 }
 
 /// Finds the program of an installed server: that of `BAOCTL_BAO`, or else the one on `PATH`.
@@ -55,17 +56,6 @@ fn missing(program: &Path, why: &str) -> Error {
 fn is_program(path: &Path) -> bool {
     path.metadata()
         .is_ok_and(|meta| meta.is_file() && meta.permissions().mode() & 0o111 != 0)
-}
-
-fn newest_cached(cache: &Path, storage: StorageKind) -> Option<PathBuf> {
-    let versions = std::fs::read_dir(cache).ok()?.filter_map(|entry| {
-        let directory = entry.ok()?;
-        let (name, program) = (directory.file_name(), directory.path().join("bao"));
-        let version = name.to_str()?;
-        let fits = storage.is_served_by(version) && is_program(&program);
-        fits.then(|| (parse_version(version), program))
-    });
-    versions.max().map(|(_, program)| program)
 }
 
 /// Refuses a version that does not support the storage.
@@ -128,24 +118,6 @@ pub(super) async fn version_of(program: &Path) -> Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn newest_cached_program_that_supports_the_storage_is_found() {
-        let cache = tempfile::tempdir().unwrap();
-        for version in ["2.9.1", "2.10.0", "2.6.2"] {
-            let program = cache.path().join(version).join("bao");
-            std::fs::create_dir(program.parent().unwrap()).unwrap();
-            std::fs::write(&program, "#!/bin/sh\n").unwrap();
-            let mode = std::fs::Permissions::from_mode(0o755);
-            std::fs::set_permissions(&program, mode).unwrap();
-        }
-        std::fs::create_dir(cache.path().join("3.0.0")).unwrap();
-        let newest = |storage| newest_cached(cache.path(), storage).unwrap();
-        let expected = cache.path().join("2.10.0/bao");
-        assert_eq!(newest(StorageKind::Pebbledb), expected);
-        let expected = cache.path().join("2.6.2/bao");
-        assert_eq!(newest(StorageKind::File), expected);
-    }
 
     #[tokio::test]
     async fn program_that_prints_without_end_is_refused() {
