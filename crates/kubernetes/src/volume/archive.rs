@@ -4,7 +4,7 @@ use std::io::Write;
 use std::path::Path;
 use std::sync::Arc;
 
-use tokio::io::{AsyncWriteExt, BufWriter};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufWriter};
 
 use super::TRIES;
 use super::access::DataDirectory;
@@ -21,10 +21,12 @@ pub(super) const ARCHIVE: &str = concat!(
     include_str!("scripts/archive.sh")
 );
 pub(super) const ARCHIVE_FILES: &str = include_str!("scripts/archive_files.sh");
+/// Bytes of a stream that are read at once.
+const PIECE: usize = 1 << 18;
 /// Bytes of changed files up to which an archive is updated and not written again.
 const UPDATE_LIMIT: u64 = 32 << 20;
 
-/// Archives a data directory as a tar file, which appears whole or not at all.
+/// Archives the entries of a data directory as a tar file, which appears whole or not at all.
 pub(super) async fn write(data: &DataDirectory, to: &Path, meter: &dyn Meter) -> Result<()> {
     let mut tries = 1;
     loop {
@@ -104,14 +106,24 @@ async fn stream(
 ) -> Result<Option<String>> {
     let mut file = BufWriter::with_capacity(1 << 20, file.async_writer()?);
     let mut monitor = TarMonitor::default();
-    let mut on_bytes = |piece: &[u8]| {
-        meter.advance(Unit::Bytes, piece.len() as u64);
-        meter.advance(Unit::Entries, monitor.feed(piece));
+    let (mut sink, mut source) = tokio::io::duplex(PIECE);
+    let receive = async move {
+        data.shell
+            .stream(ARCHIVE, &[&data.path], b"", &mut sink, &mut |_| {})
+            .await
     };
-    let exit = data
-        .shell
-        .stream(ARCHIVE, &[&data.path], b"", &mut file, &mut on_bytes)
-        .await?;
+    let save = async {
+        let mut piece = Vec::with_capacity(PIECE);
+        while source.read_buf(&mut piece).await? > 0 {
+            meter.advance(Unit::Bytes, piece.len() as u64);
+            meter.advance(Unit::Entries, monitor.feed(&piece));
+            file.write_all(&monitor.take_kept()).await?;
+            piece.clear();
+        }
+        Ok(())
+    };
+    let save = async { Ok(save.await.map_err(file_error("write", to))?) };
+    let (exit, ()) = tokio::try_join!(receive, save)?;
     let changed = check_archive(&data.shell, &exit, &monitor)?;
     file.flush().await.map_err(file_error("write", to))?;
     let synced = file.get_ref().sync_all().await;

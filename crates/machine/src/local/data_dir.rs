@@ -10,7 +10,7 @@ use baoctl_core::files::{self, PrivateFile, file_error};
 use baoctl_core::model::{Meter, Unit};
 use baoctl_platform::{Error, Result, bail};
 use baoctl_storage::data_dir::is_raft_directory;
-use baoctl_storage::key::{key_to_path, name_file, parent_directories};
+use baoctl_storage::key::{key_to_path, name_file, parent_directories, path_to_key};
 use baoctl_storage::{
     DataFileProblem, DataSource, Digest, DigestList, ReadOptions, SourceState, StorageError,
 };
@@ -58,10 +58,12 @@ pub(super) fn manifest(
     }
 }
 
-/// Archives a data directory as a tar file, which appears whole or not at all.
+/// Archives the entries of a data directory as a tar file, which appears whole or not at all.
 pub(super) fn archive(data: &Path, to: &Path, relay: &Relay) -> Result<()> {
     let mut tar = tar::Builder::new(PrivateFile::create(to)?);
-    read_files(data, relay, &mut |path, bytes| {
+    // Any other file may have keys in plain text.
+    let is_entry = |path: &Path| !matches!(path_to_key(&path.to_string_lossy()), Ok(None));
+    read_files(data, relay, &is_entry, &mut |path, bytes| {
         let appended = baoctl_storage::data_dir::append_file(&mut tar, path, bytes);
         Ok(appended.map_err(file_error("write", to))?)
     })?;
@@ -73,7 +75,7 @@ pub(super) fn archive(data: &Path, to: &Path, relay: &Relay) -> Result<()> {
 pub(super) fn digests(data: &Path, relay: &Relay) -> Result<DigestList> {
     let mut found = DigestList::default();
     if data.exists() {
-        read_files(data, relay, &mut |path, bytes| {
+        read_files(data, relay, &|_| true, &mut |path, bytes| {
             let path = name_file(path.as_os_str().as_encoded_bytes());
             Ok(found.push(&path, Digest::of(bytes))?)
         })?;
@@ -109,13 +111,17 @@ pub(super) fn check_cancelled(relay: &Relay) -> Result<()> {
     Ok(())
 }
 
-/// Calls `each` with the relative path and contents of every file that does not belong to Raft.
-pub(super) fn read_files(
+/// Calls `each` with the relative path and contents of every wanted file that does not belong to Raft.
+fn read_files(
     data: &Path,
     relay: &Relay,
+    is_wanted: &dyn Fn(&Path) -> bool,
     each: &mut dyn FnMut(&Path, &[u8]) -> Result<()>,
 ) -> Result<()> {
     walk_files(data, relay, &mut |path| {
+        if !is_wanted(path) {
+            return Ok(());
+        }
         // Read whole, because a running server may replace the file meanwhile.
         let Some(bytes) = files::read_if_exists(&data.join(path))? else {
             return Ok(());
@@ -218,14 +224,16 @@ mod tests {
     }
 
     #[test]
-    fn archive_has_all_entries_and_no_raft_files() {
+    fn archive_has_all_entries_and_no_other_files() {
         let work = tempfile::tempdir().unwrap();
         let data = work.path().join("data");
         let (a, b) = ("a".repeat(90), "b".repeat(90));
         write_entry(&data, "core/keyring", "one");
         write_entry(&data, &format!("logical/{a}/{b}"), "two");
-        fs::write(data.join("vault.db"), "db").unwrap();
-        for directory in ["raft", "raft-aside-x", "lost+found"] {
+        for name in ["vault.db", "init.json", "core/notes.txt"] {
+            fs::write(data.join(name), "no").unwrap();
+        }
+        for directory in ["keys", "raft", "raft-aside-x", "lost+found"] {
             fs::create_dir(data.join(directory)).unwrap();
             fs::write(data.join(directory).join("file"), "no").unwrap();
         }
