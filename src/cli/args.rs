@@ -82,6 +82,9 @@ pub struct RunbookArgs {
     /// Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps
     #[arg(long, value_name = "NAME|FILE")]
     pub(super) runbook: Option<String>,
+    /// Add the hooks of that file to this built-in runbook, whatever its `extends` says
+    #[arg(long, value_name = "NAME", requires = "runbook")]
+    pub(super) extends: Option<String>,
     /// The hooks of that file, if it has no steps.
     #[arg(skip)]
     pub(super) extension: Option<Box<Extension>>,

@@ -81,7 +81,10 @@ fn choose_runbook(args: &mut Args) -> Result<Loaded> {
         let named = args.target.runbook(args.snapshot.kind(), named);
         args.snapshot.load_runbook(named)?
     };
-    args.runbook.extend(args.runbook.set_voters(runbook)?)
+    let runbook = args.runbook.set_voters(runbook)?;
+    // A wrong hook is refused before any server is asked.
+    args.runbook.extend(runbook.clone())?;
+    Ok(runbook)
 }
 
 pub(super) async fn run(mut args: Args) -> Result<Exit> {
@@ -145,7 +148,8 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     .await?;
     let all = StepRange::default();
     let chosen = args.runbook.choose_route(runbook, &session.target, &all);
-    session.runbook = chosen.await?;
+    session.runbook = args.runbook.extend(chosen.await?)?;
+    RunSession::check_hooks(&session.runbook, &session.target)?;
     let output = args.output.open();
     let ctx = session.create_context(output.observer());
     Box::pin(check_before_run(&session, &chain, ctx, names_run)).await

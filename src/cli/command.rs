@@ -73,6 +73,7 @@ fn is_useless(command: &str, flag: &str) -> bool {
         "max_outage" | "voters" | "values" if ON_RAFT.contains(&command) => true,
         "standby_reads" => ON_RAFT.contains(&command) && command != "upgrade",
         "lose_audit" => !["check", "migrate-raft", "migrate-vault", "restore"].contains(&command),
+        "extends" => !["check", "migrate-raft", "rehearse", "restore"].contains(&command),
         "accept" => !ACCEPTING.contains(&command),
         "host" => reach != Some(Reach::Hosts),
         "unit" | "container" => reach == Some(Reach::NoHost),

@@ -10,15 +10,19 @@ use baoctl_actions::runbook::{Extension, Loaded};
 impl RunbookArgs {
     /// Sets a file with hooks aside. Its `extends` takes the place of the flag, if it is for this command and platform.
     pub(super) fn split_extension(&mut self, kind: RunKind, platform: PlatformKind) -> Result<()> {
-        let Some(named) = &self.runbook else {
-            return Ok(());
-        };
-        let Some(extension) = Extension::find(named).or_exit(Exit::Usage, &AFTER_BAD_RUNBOOK)?
-        else {
+        let found = self.runbook.as_deref().map(Extension::find).transpose();
+        let Some(extension) = found.or_exit(Exit::Usage, &AFTER_BAD_RUNBOOK)?.flatten() else {
+            if self.extends.is_some() {
+                let why = "--extends needs a --runbook FILE that has hooks and no steps";
+                return Exit::Usage.refuse(why, "the same command without --extends");
+            }
             return Ok(());
         };
         self.runbook = None;
-        if let Some(base) = extension.base() {
+        if let Some(base) = &self.extends {
+            Loaded::named(base).or_exit(Exit::Usage, &AFTER_BAD_RUNBOOK[..1])?;
+            self.runbook = Some(base.clone());
+        } else if let Some(base) = extension.base() {
             // A host has a route of its own for these.
             let has_routes = matches!(kind, RunKind::Migrate | RunKind::Restore);
             let fits_platform =

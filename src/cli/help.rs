@@ -8,12 +8,13 @@ use super::target::RELEASE;
 const SHARED_HEADINGS: [&str; 3] = ["Target", "Keys", RELEASE];
 
 /// The other flags of that page.
-const SHARED: [&str; 14] = [
+const SHARED: [&str; 15] = [
     "accept",
     "approve",
     "approver",
     "confirm_outage",
     "dry_run",
+    "extends",
     "from",
     "json",
     "max_outage",
@@ -33,6 +34,7 @@ const RARE: &[&str] = &[
     "approver",
     "cluster_dir",
     "confirm_outage",
+    "extends",
     "from",
     "json",
     "lose_audit",

@@ -86,8 +86,11 @@ pub(super) fn run(args: Args, wait_for: impl FnOnce(PlainArgs) -> Result<Exit>) 
             }
             let (name, steps) = (&loaded.runbook.name, loaded.runbook.steps.len());
             let file = file.display();
+            let base = loaded
+                .base()
+                .map_or_default(|it| format!(" with those of `{it}`"));
             ui::print_line(&format!(
-                "{file}: `{name}` is valid, {}",
+                "{file}: `{name}` is valid, {}{base}",
                 counted(steps, "step")
             ));
         }

@@ -68,10 +68,11 @@ impl Rollback<'_> {
                 let trial = async |ctx: &Context, armed: &_| keep.run_trial(ctx, Some(armed)).await;
                 self.engine.try_first(what, by, trial).await?;
             }
-            Box::pin(self.engine.run_before_rollback(&actions, by)).await?;
-            self.engine
-                .record_rollback(options, (question, by), Some(LostWrites::kept()), &own)
-                .await?;
+            let kept = Some(LostWrites::kept());
+            let decide = self
+                .engine
+                .record_rollback(options, (question, by), kept, &own);
+            Box::pin(self.engine.start_after_hooks(&actions, by, decide)).await?;
         }
         self.engine.undo_actions(&actions).await?;
         self.engine.finish_rollback().await?;

@@ -78,7 +78,7 @@ impl<'a> Rollback<'a> {
         Ok(RunOutcome::RolledBack)
     }
 
-    /// Asks for the rollback, saves the new cluster if requested, and records the decision.
+    /// Asks for the rollback, and starts it.
     async fn start_rollback(
         &self,
         options: &RollbackOptions,
@@ -104,7 +104,19 @@ impl<'a> Rollback<'a> {
             let what = "test the seal on a scratch node";
             self.engine.try_first(what, by, rollback_trial::run).await?;
         }
-        Box::pin(self.engine.run_before_rollback(actions, by)).await?;
+        let decide = self.decide_rollback(options, (question, by), loss, actions);
+        Box::pin(self.engine.start_after_hooks(actions, by, decide)).await
+    }
+
+    /// Saves the new cluster if requested, and records the decision.
+    async fn decide_rollback(
+        &self,
+        options: &RollbackOptions,
+        (question, by): (Question, ApprovedBy),
+        loss: Option<LostWrites>,
+        actions: &[Undo<'_>],
+    ) -> Result<()> {
+        let ctx = self.engine.observing_context();
         if let Some(export) = loss.as_ref().and_then(|loss| loss.export.as_deref()) {
             match export_new_cluster(&ctx, export).await {
                 Ok(entries) => {

@@ -3,7 +3,7 @@
 use itertools::Itertools;
 
 use super::next_command::{
-    continue_command, replace_runbook, start_command, trial_command, with_other_keys,
+    continue_command, hooks_flag, replace_runbook, start_command, trial_command, with_other_keys,
 };
 use super::serving::{blocks_new_run, describe_changes};
 use super::{Exit, RunCommand, RunSession, join_flags};
@@ -20,6 +20,8 @@ use baoctl_engine::{Engine, Error};
 
 const PREFLIGHT: &str = "preflight";
 const WAYS_TO_LOSE_WRITES: [&str; 2] = ["rollback --export FILE", "rollback --lose-writes"];
+const REHEARSE_AGAIN: &str =
+    "the same rehearsal with --discard    # its servers have ended; --keep lets them run on";
 const STILL_SERVES: &str = "still-serves";
 const ABANDON_DATA: &str = "abandon-data";
 
@@ -37,7 +39,12 @@ pub(super) fn describe_failure(
         message: error.to_string(),
         checks: failed_checks(error).to_vec(),
         changed: describe_changes(&session.plan_of_run(engine), state),
-        next: next_commands(session, engine, state, error, exit),
+        next: match &session.target.local {
+            Some(local) if local.ends_with_command() && failed_checks(error).is_empty() => {
+                vec![REHEARSE_AGAIN.to_owned()]
+            }
+            _ => next_commands(session, engine, state, error, exit),
+        },
         exit_code: exit.code(),
         needs_rollback: error.remedy() == Remedy::RollBack,
         outcome: None,
@@ -333,8 +340,9 @@ fn cure_commands(session: &RunSession, state: Option<&State>, remedy: &Remedy) -
         ""
     };
     let limit = limit_flag(session, state);
+    let hooks = hooks_flag(&session.runbook);
     let first = |kind: RunKind| {
-        let words = format!("{}{dry_run}", command_of(kind).usage());
+        let words = format!("{}{hooks}{dry_run}", command_of(kind).usage());
         vec![target.command(&continue_command(&words, &inputs))]
     };
     match remedy {
@@ -359,7 +367,7 @@ fn cure_commands(session: &RunSession, state: Option<&State>, remedy: &Remedy) -
         }
         Remedy::RepairPlainly => return first(RunKind::Repair),
         Remedy::Repair => {
-            let repair = continue_command(&format!("repair{dry_run}"), &inputs);
+            let repair = continue_command(&format!("repair{hooks}{dry_run}"), &inputs);
             let again = format!(
                 "{}{limit}{until}{dry_run}",
                 start_command(&session.runbook, &inputs)

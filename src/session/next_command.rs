@@ -4,7 +4,7 @@
 
 use super::{RunCommand, RunSession, join_flags};
 use baoctl_actions::operation::{self, RunKind, command_of};
-use baoctl_actions::runbook::Loaded;
+use baoctl_actions::runbook::{Extension, Loaded};
 use baoctl_checks::context::{Printed, Request, RunInputs};
 use baoctl_core::model::quote;
 
@@ -16,7 +16,7 @@ pub(super) fn with_other_keys(inputs: &RunInputs) -> RunInputs {
     }
 }
 
-/// Returns `--runbook` and `--voters`, unless the command has them by default.
+/// Returns `--runbook`, `--extends` and `--voters`, unless the command has them by default.
 ///
 /// A repair or a run with a request counts the voters itself.
 fn runbook_flags(runbook: &Loaded, default: &str, inputs: &RunInputs) -> String {
@@ -25,20 +25,49 @@ fn runbook_flags(runbook: &Loaded, default: &str, inputs: &RunInputs) -> String 
         Some(file) => (file.display().to_string(), Loaded::file(file)),
         None => (name.clone(), Loaded::named(name)),
     };
+    // Only these commands have several routes, and a host has its own by itself.
+    let has_routes =
+        [RunKind::Migrate, RunKind::Restore].contains(&operation::kind_of(&runbook.runbook));
+    let is_other_route = |base: &&str| {
+        has_routes
+            && !base.ends_with("-host")
+            && own.as_ref().is_ok_and(|it| it.base() != Some(base))
+    };
+    let route = runbook.base().filter(is_other_route).map(str::to_owned);
     let has_other_voters = own.is_ok_and(|own| own.runbook.replicas != voters)
         && inputs.request.is_none()
         && inputs.overwrite.is_none()
         && default != command_of(RunKind::Repair).runbook;
     join_flags([
         ("runbook", Some(named).filter(|it| it != default)),
+        ("extends", route),
         ("voters", has_other_voters.then(|| voters.to_string())),
     ])
 }
 
-/// Returns a built-in runbook with the voters of another one.
+/// Returns a built-in runbook with the voters and the hooks of another one.
+///
+/// `None` if it would lack a program or a pause of the operator.
 pub(super) fn replace_runbook(runbook: &Loaded, name: &str) -> Option<Loaded> {
     let other = Loaded::named(name).ok()?;
-    other.with_voters(runbook.runbook.replicas).ok()
+    let other = other.with_voters(runbook.runbook.replicas).ok()?;
+    let Some(file) = find_hooks_file(runbook) else {
+        let all = runbook.runbook.list_actions();
+        let has_own = all.iter().any(|it| it.action.own_title().is_some());
+        return (!has_own).then_some(other);
+    };
+    let extended = Extension::find(&file).ok()??.apply(&other).ok()?;
+    Some(extended).filter(|it| it.list_dropped_hooks(false).is_empty())
+}
+
+fn find_hooks_file(runbook: &Loaded) -> Option<String> {
+    let file = runbook.base().and(runbook.file.as_ref())?;
+    Some(file.display().to_string())
+}
+
+/// Returns the flag that gives another command the same file of hooks.
+pub(super) fn hooks_flag(runbook: &Loaded) -> String {
+    join_flags([("runbook", find_hooks_file(runbook))])
 }
 
 /// Returns the command that starts the same run again.
@@ -147,6 +176,25 @@ mod tests {
         };
         assert_eq!(format_command(&cleanup("0s")), "cleanup --grace 0s");
         assert_eq!(format_command(&cleanup("24h")), "cleanup --grace 24h");
+    }
+
+    #[test]
+    fn another_runbook_keeps_each_approval_or_is_not_offered() {
+        let file = tempfile::Builder::new().suffix(".yaml").tempfile().unwrap();
+        let offer = |text: &str, route| {
+            std::fs::write(&file, text).unwrap();
+            let other = replace_runbook(&Loaded::file(file.path()).unwrap(), route)?;
+            Some(start_command(&other, &RunInputs::default()))
+        };
+        let pause = "- pause: {question: Agreed?}";
+        let hooks = format!("version: 1\nname: ours\nbefore:\n  restore:\n    {pause}\n");
+        let (fast, path) = ("migrate-raft-fast", file.path().display());
+        let kept = format!("migrate-raft --runbook {path} --extends {fast}");
+        assert_eq!(offer(&hooks, fast), Some(kept));
+        assert_eq!(offer(&hooks, "migrate-raft-direct"), None);
+        let own = Loaded::named("migrate-raft").unwrap().text;
+        let own = own.replace("- back-up: {}", &format!("- back-up: {{}}\n      {pause}"));
+        assert_eq!(offer(&own, fast), None);
     }
 
     #[test]

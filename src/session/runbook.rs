@@ -1,6 +1,6 @@
 //! Loads the runbook of a run: the named one, or the one in the journal.
 
-use super::{Exit, OpenTarget, OrExit, Result, RunOptions};
+use super::{Exit, OpenTarget, OrExit, Result, RunOptions, RunSession};
 use baoctl_actions::operation::{self, RunKind};
 use baoctl_actions::runbook::{self, Loaded};
 use baoctl_core::journal::{RunbookText, State};
@@ -66,6 +66,24 @@ pub(super) fn move_file(
             .or_else(|| recorded.file.clone()),
         ..recorded.clone()
     })
+}
+
+impl RunSession {
+    /// Refuses a new run that would do without one of the operator's hooks.
+    pub(crate) fn check_hooks(runbook: &Loaded, target: &OpenTarget) -> Result<()> {
+        let dropped = runbook.list_dropped_hooks(target.platform.is_offline());
+        if dropped.is_empty() {
+            return Ok(());
+        }
+        let why = format!(
+            "the run would leave out your hooks; nothing was changed\n{}",
+            dropped.join("\n")
+        );
+        Exit::Usage.refuse(
+            why,
+            "the same command, once they stand where this run has them",
+        )
+    }
 }
 
 /// Refuses an `--approve` that names no pause of the runbook.

@@ -1,7 +1,10 @@
 //! Tells from the journal alone what a run has changed and who serves clients.
 
+use itertools::Itertools;
+
 use baoctl_actions::operation::Service;
 use baoctl_actions::runbook::Loaded;
+use baoctl_checks::context::{RollbackHooks, fact};
 use baoctl_core::journal::State;
 use baoctl_engine::ExecutionPlan;
 
@@ -16,11 +19,18 @@ pub fn describe_changes(plan: &ExecutionPlan, state: Option<&State>) -> String {
         return "nothing".to_owned();
     };
     let run = plan.progress(state);
-    let words = plan.operation().describe_changes(&run);
+    let mut words = plan.operation().describe_changes(&run).to_owned();
     if run.has_command_changes() {
-        return format!("{words}. Commands of the runbook may have changed more");
+        words.push_str(". Commands of the runbook may have changed more");
     }
-    words.to_owned()
+    let hooks = fact::<RollbackHooks>(state).unwrap_or_default().0;
+    if !hooks.is_empty() && !state.is_rolling_back() {
+        let titles = hooks.values().join("\", \"");
+        return format!(
+            "{words}. A rollback that did not start has run \"{titles}\": undo that yourself"
+        );
+    }
+    words
 }
 
 /// True if the run must end before another one may start on the same target.

@@ -34,6 +34,7 @@ impl RunSession {
         mode: Mode,
         options: RunOptions,
     ) -> Result<Self> {
+        Self::check_hooks(&runbook, &target)?;
         check_approvals(&runbook, &options)?;
         copied_run(&target)?;
         Box::pin(super::check_journal_is_not_lost(&target)).await?;

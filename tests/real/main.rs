@@ -6,6 +6,7 @@
     reason = "it is all test"
 )]
 
+mod approvals;
 mod auto_unseal;
 mod backup;
 mod cleanup;
@@ -19,6 +20,7 @@ mod hooks;
 mod inputs;
 mod interview;
 mod isolation;
+mod kept_keys;
 mod killed;
 mod leases;
 mod local_platform;

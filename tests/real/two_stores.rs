@@ -101,6 +101,38 @@ fn data_beside_an_empty_pebbledb_store_is_named_and_comes_back() {
 }
 
 #[test]
+fn full_rescue_gives_the_unseal_secret_no_spare_share_and_no_token() {
+    let target = TestTarget::with_source(&["--entries=50", "--shares=3", "--threshold=2"]);
+    configure(&target, ["file", "pebbledb"], &bao());
+    let old = target.keys(baoctl_platform::SecretName::Unseal).unwrap();
+    let shares = Vec::from_iter(old.shares.iter().map(ExposeSecret::expose_secret));
+    let all = json!({"unseal_keys_b64": shares, "root_token": target.token()});
+    fs::write(target.path("all.json"), all.to_string()).unwrap();
+    let keys = format!("--keys-file={}", target.path("all.json").display());
+    restart(&target);
+    let one = json!({"secret_shares": 1, "secret_threshold": 1});
+    let of_job = json!({"unseal-key": put(&target, "sys/init", "", &one)["keys_base64"][0]});
+    let secret = target.work().join("secrets/openbao-unseal.json");
+    fs::write(&secret, of_job.to_string()).unwrap();
+    put(
+        &target,
+        "sys/unseal",
+        "",
+        &json!({"key": of_job["unseal-key"]}),
+    );
+    let read = || serde_json::from_slice::<Value>(&fs::read(&secret).unwrap()).unwrap();
+
+    let moved = target.run(&[&MIGRATE[..], &DIRECT, &[&keys]].concat());
+    moved
+        .expect_code(0)
+        .expect_words(&["It gets 2 of your shares", "and no token"]);
+    assert_eq!(read(), json!({"unseal-key": shares[..2].join("\n")}));
+    let rollback = [&ROLLBACK[..], &["--lose-writes", &keys]].concat();
+    target.run(&rollback).expect_code(0);
+    assert_eq!(read(), of_job);
+}
+
+#[test]
 fn full_initialised_store_is_kept_through_kills_and_rollbacks() {
     let target = update();
     let old = format!("--keys-file={}", target.keys_file(&target.token()));

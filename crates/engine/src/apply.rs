@@ -69,7 +69,13 @@ impl Engine<'_> {
         ctx: Context,
     ) -> Result<StepOutcome> {
         let started = Instant::now();
-        let ended = show_waits(ctx.meter.clone(), Box::pin(self.try_action(action, ctx))).await;
+        let tried = show_waits(ctx.meter.clone(), Box::pin(self.try_action(action, ctx)));
+        let ended = tokio::select! {
+            biased;
+            ended = tried => ended,
+            // Its `check` may hang too, and so may its process of an earlier try.
+            error = self.wait_for_limit(), if action.is_program() => Err(error),
+        };
         ended.or_else(|error| self.pass_if_optional(action, error, started))
     }
 

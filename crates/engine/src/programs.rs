@@ -6,11 +6,11 @@ use super::confirm::describe_approval;
 use super::execution_plan::StepAction;
 use super::run::StepOutcome;
 use super::{Engine, Error, Result, Undo};
-use baoctl_checks::context::{self, Context};
-use baoctl_checks::contract::{Evidence, UndoRole};
+use baoctl_checks::context::{self, Context, RollbackHooks, fact};
+use baoctl_checks::contract::{Evidence, Observation, UndoRole};
 use baoctl_core::event::{ApprovedBy, Event, Level, Question};
 use baoctl_core::journal::{ActionState, Armed, Record};
-use baoctl_core::model::{ActionStatus, Impact};
+use baoctl_core::model::{ActionStatus, Impact, Remark};
 
 const SKIP: &str = "--skip";
 
@@ -130,8 +130,25 @@ impl Engine<'_> {
         }
     }
 
+    /// Runs the programs before the outage of a rollback, then `start`. Undoes them if it does not start.
+    pub async fn start_after_hooks(
+        &self,
+        undos: &[Undo<'_>],
+        by: ApprovedBy,
+        start: impl Future<Output = Result<()>>,
+    ) -> Result<()> {
+        let started = match self.run_before_rollback(undos, by).await {
+            Ok(()) => start.await,
+            refused => refused,
+        };
+        if started.is_err() && !self.state().is_rolling_back() {
+            Box::pin(self.undo_before_rollback(by)).await;
+        }
+        started
+    }
+
     /// Runs the programs before the outage of a rollback. A failure or a missing program refuses it.
-    pub async fn run_before_rollback(&self, undos: &[Undo<'_>], by: ApprovedBy) -> Result<()> {
+    async fn run_before_rollback(&self, undos: &[Undo<'_>], by: ApprovedBy) -> Result<()> {
         let hooks = self.list_before_rollback(undos);
         for action in undos
             .iter()
@@ -146,6 +163,7 @@ impl Engine<'_> {
             }
         }
         for hook in hooks {
+            self.record_hook_if_it_acts(hook, by).await?;
             let run = async |_: &Context, _: &Armed| self.run_in_rollback(hook, 1).await;
             let ended = self.try_first(&hook.inner.title(&self.ctx), by, run).await;
             self.stop_if_interrupted()?;
@@ -157,6 +175,79 @@ impl Engine<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Records that a program before the outage of a rollback is about to change something.
+    async fn record_hook_if_it_acts(&self, hook: &StepAction, by: ApprovedBy) -> Result<()> {
+        if hook.impact == Impact::Read {
+            return Ok(());
+        }
+        let ctx = self.context(hook);
+        let observed = tokio::select! {
+            observed = hook.inner.observe(&ctx) => observed,
+            signal = self.interrupt.wait(1) => return Err(Error::interrupted(signal, false)),
+        };
+        if let Ok(Observation::Done(_) | Observation::NotApplicable(_)) = observed {
+            return Ok(());
+        }
+        let mut acted: RollbackHooks = fact(&self.state()).unwrap_or_default();
+        let title = hook.inner.title(&ctx);
+        acted.0.insert(hook.index, title.clone());
+        self.record_hooks(hook, format!("\"{title}\" has work to do"), by, &acted)
+    }
+
+    /// Records those programs. A finished run stays finished.
+    fn record_hooks(
+        &self,
+        hook: &StepAction,
+        question: String,
+        by: ApprovedBy,
+        acted: &RollbackHooks,
+    ) -> Result<()> {
+        let has_ended = self.state().ended_at().is_some();
+        if has_ended {
+            self.record_resumed(false)?;
+        }
+        let confirmed = Record::Confirmed {
+            step: hook.step.clone(),
+            question,
+            approved_by: describe_approval(by),
+        };
+        self.record_with(confirmed, acted)?;
+        if has_ended {
+            self.record(Record::Finished)?;
+        }
+        Ok(())
+    }
+
+    /// Undoes the programs before a rollback that does not start, the last one first.
+    ///
+    /// The journal keeps the names of those without an `undo`, or whose `undo` fails.
+    async fn undo_before_rollback(&self, by: ApprovedBy) {
+        let mut acted: RollbackHooks = fact(&self.state()).unwrap_or_default();
+        for hook in self.plan.hooks.before_outage.iter().rev() {
+            let ctx = self.context(hook);
+            let has_undo = hook
+                .inner
+                .describe_undo(&ctx)
+                .is_ok_and(|it| !it.is_empty());
+            if !has_undo || !acted.0.contains_key(&hook.index) {
+                continue;
+            }
+            let (title, variables) = (format!("undo: {}", hook.inner.title(&ctx)), in_rollback());
+            let undo = hook.inner.undo_aside(&ctx, &variables);
+            let recorded = match self.await_aside(&title, undo, 2).await {
+                Ok(summary) => {
+                    self.note(Level::Info, format!("{title}: {summary}"));
+                    acted.0.remove(&hook.index);
+                    self.record_hooks(hook, title, by, &acted)
+                }
+                Err(source) => Err(hook.failed(source)),
+            };
+            if let Err(error) = recorded {
+                self.note(Level::Warn, format!("cannot undo {error}"));
+            }
+        }
     }
 
     /// Runs the programs after the outage that a rollback has ended. A failure only warns.
@@ -185,8 +276,7 @@ impl Engine<'_> {
     }
 
     async fn run_in_rollback(&self, hook: &StepAction, signals: u32) -> context::Result<()> {
-        self.run_aside(hook, &[("BAOCTL_ROLLBACK", true.to_string())], signals)
-            .await
+        self.run_aside(hook, &in_rollback(), signals).await
     }
 
     /// Runs the programs of `on-failure`. They need no journal, whose disk may be what has failed.
@@ -206,15 +296,32 @@ impl Engine<'_> {
         signals: u32,
     ) -> context::Result<()> {
         let (ctx, started) = (self.context(hook), Instant::now());
-        self.show_start(hook, hook.inner.title(&ctx));
-        let summary = tokio::select! {
-            ended = hook.inner.run_aside(&ctx, variables) => ended?,
-            _ = self.interrupt.wait(signals) => return Err(context::Error::Program {
-                program: hook.inner.title(&ctx),
-                how: "was stopped by a signal".to_owned(),
-            }),
-        };
+        let title = hook.inner.title(&ctx);
+        self.show_start(hook, title.clone());
+        let run = hook.inner.run_aside(&ctx, variables);
+        let summary = self.await_aside(&title, run, signals).await?;
         self.show_result(hook, ActionStatus::Done, started, &summary);
         Ok(())
     }
+
+    /// Waits for such a program, or for this number of signals.
+    async fn await_aside(
+        &self,
+        title: &str,
+        program: impl Future<Output = context::Result<Remark>>,
+        signals: u32,
+    ) -> context::Result<Remark> {
+        tokio::select! {
+            ended = program => ended,
+            _ = self.interrupt.wait(signals) => Err(context::Error::Program {
+                program: title.to_owned(),
+                how: "was stopped by a signal".to_owned(),
+            }),
+        }
+    }
+}
+
+/// Returns the variable that tells a program of the outage that it runs for a rollback.
+fn in_rollback() -> [(&'static str, String); 1] {
+    [("BAOCTL_ROLLBACK", true.to_string())]
 }

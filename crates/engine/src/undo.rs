@@ -13,6 +13,10 @@ use baoctl_core::model::{ActionStatus, Remark, show_waits};
 /// An action, with the calls that undo it.
 pub type Undo<'a> = (&'a StepAction, Vec<String>);
 
+fn list_actions<'a>(undos: &[Undo<'a>]) -> Vec<&'a StepAction> {
+    undos.iter().map(|it| it.0).collect()
+}
+
 impl Engine<'_> {
     /// Shows the calls of a dry run.
     pub async fn show_undos(&self, actions: Vec<Undo<'_>>) -> Result<RunOutcome> {
@@ -51,13 +55,68 @@ impl Engine<'_> {
 
     /// Undoes the actions, and returns the first failure at the end.
     ///
+    /// While clients wait, the operator's programs come last: one may hang until its timeout.
+    pub async fn undo_actions(&self, actions: &[Undo<'_>]) -> Result<()> {
+        let mut late = Vec::new();
+        let own = self
+            .undo_in_order(list_actions(actions), Some(&mut late))
+            .await;
+        match &own {
+            _ if late.is_empty() => own,
+            Ok(()) | Err(Error::Action { .. }) if own.is_ok() || !self.state().is_in_outage() => {
+                own.and(self.undo_in_order(late, None).await)
+            }
+            // The source may need one of those programs to start.
+            Err(Error::Action { source, .. }) if !source.is_transient() => {
+                self.undo_in_order(self.list_remaining(actions), None).await
+            }
+            _ => own,
+        }
+    }
+
+    /// Lists those of these undos that a later rollback would have. The plan lacks that of `--keep-writes`.
+    fn list_remaining<'a>(&self, undos: &[Undo<'a>]) -> Vec<&'a StepAction> {
+        let (state, left) = (self.state(), self.actions_to_undo());
+        let mut all = list_actions(undos);
+        all.retain(|action| {
+            let is_same = |it: &StepAction| std::ptr::eq(it, *action);
+            if self.plan.list_with_last_hooks().any(is_same) {
+                return left.iter().any(|it| is_same(it.0));
+            }
+            let known = state.action(&action.step, action.index);
+            !known.is_some_and(|it| it.undone)
+        });
+        all
+    }
+
+    /// True if clients wait for one of these undos.
+    async fn keeps_clients_waiting(&self, remaining: &[&StepAction]) -> bool {
+        let (state, ctx) = (self.state(), self.context(remaining[0]));
+        state.is_in_outage()
+            && !self.plan.starts_without_clients(&state)
+            && remaining.iter().any(|it| it.details.undo.is_ordered())
+            && !self.safeguards.is_serving(&ctx).await.unwrap_or(false)
+    }
+
+    /// Undoes the actions in their order, but for the programs that it can put off into `late`.
+    ///
     /// After an ordered undo has failed, the others run only until the source serves. They are not
     /// recorded as undone, so that the next rollback repeats them in order.
-    pub async fn undo_actions(&self, actions: &[Undo<'_>]) -> Result<()> {
-        let actions: Vec<&StepAction> = actions.iter().map(|it| it.0).collect();
+    async fn undo_in_order<'a>(
+        &self,
+        actions: Vec<&'a StepAction>,
+        mut late: Option<&mut Vec<&'a StepAction>>,
+    ) -> Result<()> {
         let (mut first_failure, mut is_in_order) = (None, true);
         for (at, action) in actions.iter().enumerate() {
             self.stop_if_interrupted()?;
+            if let Some(late) = &mut late
+                && action.is_program()
+                && (!late.is_empty() || self.keeps_clients_waiting(&actions[at..]).await)
+            {
+                late.push(action);
+                continue;
+            }
             if !is_in_order && !self.can_serve_source(&actions[at..]).await {
                 break;
             }

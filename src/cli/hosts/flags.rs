@@ -24,8 +24,9 @@ const OWN: [&str; 5] = [
 /// Flags that name the server and its runs.
 pub(super) const TARGET: [&str; 4] = ["unit", "container", "work-dir", "journal"];
 /// Flags about the move of the data that are no inputs of the run.
-const OPTIONS_OF_FIRST: [&str; 10] = [
+const OPTIONS_OF_FIRST: [&str; 11] = [
     "runbook",
+    "extends",
     "approve",
     "approver",
     "voters",
@@ -213,6 +214,10 @@ pub(in crate::cli) fn list_arguments(state: &State) -> Option<RunArguments> {
     let file = runbook.file.as_ref().map(|it| it.display().to_string());
     add("runbook", file.or_else(|| Some(runbook.name.clone())));
     let loaded = Loaded::recorded(runbook).ok();
+    add(
+        "extends",
+        loaded.as_ref().and_then(Loaded::base).map(str::to_owned),
+    );
     add("voters", loaded.map(|it| it.runbook.replicas.to_string()));
     let limit = state.max_outage();
     add(

@@ -22,7 +22,9 @@ pub(in crate::cli) async fn ask_route(
     let mut choices = Vec::new();
     for (name, about) in list_routes(&target.observe(options)).await {
         let route = flags.set_voters(load_runbook(name)?)?;
-        if check_range(&route, range, None).is_ok() {
+        let extended = flags.extend(route.clone());
+        let has_hooks = extended.is_ok_and(|it| it.list_dropped_hooks(false).is_empty());
+        if has_hooks && check_range(&route, range, None).is_ok() {
             choices.push((route, format!("{name:<21}{about}")));
         }
     }
@@ -38,13 +40,10 @@ pub(in crate::cli) async fn ask_route(
             _ => return Ok(default),
         }
     };
-    let name = &route.runbook.name;
-    if flags.extension.is_some() {
-        ui::print_note(&format!(
-            "`extends: {name}` in your runbook chooses this route"
-        ));
-    } else {
-        add_answer(["--runbook", name]);
-    }
+    let flag = flags
+        .extension
+        .as_ref()
+        .map_or("--runbook", |_| "--extends");
+    add_answer([flag, &route.runbook.name]);
     Ok(route)
 }

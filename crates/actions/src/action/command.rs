@@ -214,6 +214,15 @@ impl Action for Command {
         Ok(Self::run_successfully(ctx, program).await?.summary)
     }
 
+    async fn undo_aside(&self, ctx: &Context, variables: &[(&str, String)]) -> Result<Remark> {
+        await_earlier(ctx, self.limit).await?;
+        let program = Program {
+            variables,
+            ..self.program(Role::Undo)
+        };
+        Ok(Self::run_successfully(ctx, program).await?.summary)
+    }
+
     fn describe_undo(&self, _: &Context) -> Result<Vec<String>> {
         let undo = quote_command(&self.undo);
         Ok(calls![if !self.undo.is_empty() => "{undo}"])

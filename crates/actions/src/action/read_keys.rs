@@ -2,6 +2,7 @@
 
 use super::prelude::*;
 use super::support::auto_unseal::skip_without_shares;
+use super::support::keys::first_shares;
 
 /// See [`super::ActionSpec::ReadKeys`].
 pub struct ReadKeys;
@@ -69,7 +70,10 @@ impl Action for ReadKeys {
             };
             ctx.node(&member)?.lookup_self(&keys.token).await?;
         }
+        let replaces_key = source.other_cluster.is_some();
         let read = KeysFingerprint {
+            of_threshold: replaces_key
+                .then(|| first_shares(&keys, needed as usize).fingerprint(ctx.run)),
             fingerprint: keys.fingerprint(ctx.run),
             shares: keys.shares.len(),
         };

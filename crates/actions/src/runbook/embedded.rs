@@ -54,6 +54,8 @@ pub struct Loaded {
     pub file: Option<PathBuf>,
     /// The warnings of the validation.
     pub warnings: Vec<Finding>,
+    /// The hooks that its steps have no place for, and that a run must not do without.
+    pub(super) dropped: Vec<Finding>,
 }
 
 impl Loaded {

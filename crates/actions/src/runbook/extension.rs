@@ -3,18 +3,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use itertools::Itertools;
 use serde::Serialize;
 use serde::de::IgnoredAny;
+use serde_saphyr::Spanned;
 
 use super::embedded::{EMBEDDED, Loaded, is_path, read_file};
 use super::error::{Error, Findings, Result, suggest};
 use super::hooks::{Hooks, Moment, OUTAGE, RUN};
 use super::load::{self, check_version, parse_yaml, write_names};
 use super::model::Runbook;
-use super::raw::{EXTENSION, RawExtension, RawHooks, RawRunbook};
+use super::raw::{EXTENSION, RawAction, RawExtension, RawHooks, RawRunbook};
 use super::type_errors::find_extension_errors;
 use super::validate::validate;
 use crate::action::ActionSpec;
+use baoctl_checks::contract::RunKind;
 
 /// Separates the built-in text from the hooks, in the runbook that results. The name follows.
 const SEAM: &str = "\n# The steps above are those of ";
@@ -100,8 +103,16 @@ impl Extension {
         let mut raw: RawRunbook =
             parse_yaml(base).map_err(|error| load::refuse(base_name, vec![error]))?;
         let steps = Runbook::from(&raw);
-        let mut fit =
-            |hooks, moment| keep_fitting(hooks, moment, (&steps, base_name), &mut findings);
+        let mut dropped = Findings::new(&self.origin);
+        let mut fit = |hooks, moment| {
+            keep_fitting(
+                hooks,
+                moment,
+                (&steps, base_name),
+                &mut findings,
+                &mut dropped,
+            )
+        };
         (raw.before, raw.after) = (
             fit(own.before, Moment::before),
             fit(own.after, Moment::after),
@@ -123,38 +134,90 @@ impl Extension {
         let base = write_names(base, &whole.name, &whole.title);
         let text = format!("{base}{SEAM}{base_name}.\n{appendix}");
         let loaded = load::read(&text, &self.origin, self.file.clone())?;
-        Ok(Loaded { warnings, ..loaded })
+        Ok(Loaded {
+            warnings,
+            dropped: dropped.into_sorted(),
+            ..loaded
+        })
     }
 }
 
-/// Leaves out the hooks that are for another command, with a warning. The validation refuses other unknown ones.
+impl Loaded {
+    /// Returns the built-in runbook that has got the hooks of a file; `None` for any other runbook.
+    pub fn base(&self) -> Option<&str> {
+        Some(self.text.split_once(SEAM)?.1.split_once('.')?.0)
+    }
+
+    /// Returns why no run may start with it: the run would do without one of the operator's hooks.
+    pub fn list_dropped_hooks(&self, is_offline: bool) -> Vec<String> {
+        let mut all = Vec::from_iter(self.dropped.iter().map(ToString::to_string));
+        let hooks = [&self.runbook.before, &self.runbook.after];
+        if is_offline && hooks.iter().any(|it| it.contains_key(OUTAGE)) {
+            all.push(format!(
+                "`{}` has hooks of `{OUTAGE}`, and a run with --config has none: it neither stops \
+                 nor starts the server. Move them to `{RUN}`",
+                self.runbook.name
+            ));
+        }
+        all
+    }
+}
+
+/// True if the runbook gives a target other data. Each such one is a route for the same decision.
+fn replaces_data(operation: Option<RunKind>) -> bool {
+    use RunKind::{Migrate, Overwrite, Reseed, Restore, Vault};
+    matches!(
+        operation,
+        Some(Migrate | Vault | Restore | Reseed | Overwrite)
+    )
+}
+
+/// Leaves out the hooks for steps of other runbooks, with a warning. The validation refuses other unknown ones.
+///
+/// A run that replaces data may only do without the programs of a command that does not: `dropped` gets the others.
 fn keep_fitting(
     mut hooks: RawHooks,
     moment: fn(&str) -> Moment,
     (base, name): (&Runbook, &str),
     findings: &mut Findings,
+    dropped: &mut Findings,
 ) -> RawHooks {
-    hooks.retain(|key, _| {
+    hooks.retain(|key, actions| {
         let (at, key) = (key.referenced, &key.value);
         if base.locate_hook(moment(key), key).is_some() || !list_hook_keys().contains(key) {
             return true;
         }
         let lacks = if key == OUTAGE {
-            key.clone()
+            format!("`{name}` has no {key}")
         } else {
-            format!("step `{key}`")
+            format!("`{name}` has no step `{key}`")
         };
-        findings.warn(at, format!("`{name}` has no {lacks}, so this is left out"));
+        let asks = |it: &Spanned<RawAction>| matches!(it.value.0, ActionSpec::Pause { .. });
+        let is_route = |it: &RawRunbook| {
+            replaces_data(it.operation.as_ref().map(|it| it.value))
+                && it.step_ids().contains(&key.as_str())
+        };
+        if replaces_data(base.operation)
+            && (actions.iter().any(asks) || list_built_in().any(|it| is_route(&it)))
+        {
+            let steps = base.steps.iter().map(|it| &it.id).join(", ");
+            dropped.error(at, format!("{lacks}: it has {steps}"));
+            findings.warn(at, format!("{lacks}, so no run starts on that route"));
+        } else {
+            findings.warn(at, format!("{lacks}, so this is left out"));
+        }
         false
     });
     hooks
 }
 
+fn list_built_in() -> impl Iterator<Item = RawRunbook> {
+    EMBEDDED.iter().filter_map(|it| parse_yaml(it.1).ok())
+}
+
 /// Lists what `before` and `after` take with any built-in runbook.
 pub(super) fn list_hook_keys() -> BTreeSet<String> {
-    let all = EMBEDDED
-        .iter()
-        .filter_map(|it| parse_yaml::<RawRunbook>(it.1).ok());
-    let steps = all.flat_map(|it| it.steps.value).map(|it| it.id.value);
+    let steps = list_built_in().flat_map(|it| it.steps.value);
+    let steps = steps.map(|it| it.id.value);
     steps.chain([RUN, OUTAGE].map(str::to_owned)).collect()
 }

@@ -31,6 +31,7 @@ pub(super) fn read(text: &str, origin: &str, file: Option<PathBuf>) -> Result<Lo
         text: text.to_owned(),
         file,
         warnings: findings.into_sorted(),
+        dropped: Vec::new(),
     })
 }
 

@@ -248,6 +248,7 @@ pub fn is_for_consent(finding: &Finding) -> bool {
         completeness::UNOWNED,
         "cluster-owner",
         "host-seal-file",
+        "keys-unseal-secret",
         DECRYPTS,
         snapshot_token::SNAPSHOT_TOKEN,
     ];

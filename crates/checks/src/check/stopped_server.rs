@@ -14,6 +14,7 @@ use crate::context::{
 };
 use baoctl_bao::SealStatus;
 use baoctl_core::model::{StorageKind, is_same_series, parse_version};
+use baoctl_platform::SecretName;
 use baoctl_storage::SourceState;
 
 /// Returns what the server would say of itself, if its data can be moved without it.
@@ -113,11 +114,7 @@ pub(super) async fn check_data(
     if !is_replaced {
         check_unseal_secret(ctx, &keys, findings).await?;
     } else if !ctx.fits_unseal_secret(&keys).await? {
-        findings.warn(
-            "keys-unseal-secret",
-            "the unseal Secret has another key, probably that of the new cluster",
-            "the run writes the given key there, and keeps the other one in a Secret until `baoctl cleanup`",
-        );
+        warn_of_replaced_key(ctx, status.t, findings).await?;
     }
     let data = match SealedData::open(ctx, &keys, status.t).await {
         Ok(data) => data,
@@ -162,6 +159,24 @@ pub(super) async fn check_data(
     }
     check_engines(findings, &status.version, &configuration);
     Ok(Some(status))
+}
+
+/// Says what the unseal Secret gets in place of the new cluster's key.
+async fn warn_of_replaced_key(ctx: &Context, shares: u32, findings: &mut Findings) -> Result<()> {
+    let secret = ctx.platform.secret(SecretName::Unseal).await?;
+    let found = secret.as_ref().and_then(Keys::from_secret);
+    let token = if found.is_some_and(|it| it.has_token()) {
+        "your token in place of the one that it has"
+    } else {
+        "no token"
+    };
+    let why = format!(
+        "the unseal Secret has another key, probably that of the new cluster. It gets {shares} of \
+         your shares, which is enough to unseal, and {token}"
+    );
+    let hint = "the run keeps the other key in a Secret until `baoctl cleanup`";
+    findings.warn("keys-unseal-secret", why, hint);
+    Ok(())
 }
 
 /// Checks whether the data needs OpenBao 2.6 instead of the configured version. Returns the version to use.

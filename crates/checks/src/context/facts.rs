@@ -116,6 +116,7 @@ facts! {
     SyncedClients: "synced-clients" from "sync-clients",
     MatchingConfiguration: "matching-configuration" from "compare-configuration",
     CommandResult: "command-result" from "command",
+    RollbackHooks: "rollback-hooks" from "confirmed",
     EntryComparison: "entry-comparison" from "compare-entries",
     ExactCopy: "exact-copy" from "restore`, `operator-migrate` or `write-store",
     LaterChanges: "later-changes" from "compare-entries",
@@ -432,6 +433,17 @@ pub struct KeysFingerprint {
     pub fingerprint: String,
     /// Number of shares.
     pub shares: usize,
+    /// The hash of the first shares that unseal, if the run writes those into the unseal Secret.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub of_threshold: Option<String>,
+}
+
+impl KeysFingerprint {
+    /// True for the keys that the run has read, or the part of them that it writes.
+    pub fn fits(&self, keys: &baoctl_bao::Keys, run: uuid::Uuid) -> bool {
+        let found = keys.fingerprint(run);
+        self.fingerprint == found || self.of_threshold == Some(found)
+    }
 }
 
 /// The result of the trial restore: the keys open the data.
@@ -614,6 +626,10 @@ pub struct MatchingConfiguration {
     /// Names of the members.
     pub members: Vec<String>,
 }
+
+/// The titles of the programs that have acted before the outage of a rollback, by their index.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RollbackHooks(pub BTreeMap<usize, String>);
 
 /// The result of a program of the runbook that ran to its end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

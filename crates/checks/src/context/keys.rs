@@ -75,9 +75,9 @@ impl Context {
         if self.auto_seal().is_some() {
             return self.find_stored_token().await;
         }
-        let read = self.find::<KeysFingerprint>().map(|read| read.fingerprint);
+        let read = self.find::<KeysFingerprint>();
         let mut found = self.list_given_keys();
-        let was_read = |keys: &Keys| Some(keys.fingerprint(self.run)) == read;
+        let was_read = |keys: &Keys| read.as_ref().is_some_and(|it| it.fits(keys, self.run));
         let is_known = |keys: &Result<Keys>| keys.as_ref().is_ok_and(was_read);
         let names: &[SecretName] = if self.uses_stash() {
             &[SecretName::Stash, SecretName::Unseal]

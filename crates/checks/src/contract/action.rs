@@ -57,6 +57,11 @@ pub trait Action: Send + Sync {
         Ok("nothing to run".into())
     }
 
+    /// Runs the `undo` of such a program.
+    async fn undo_aside(&self, _: &Context, _: &[(&str, String)]) -> Result<Remark> {
+        Ok("nothing to undo".into())
+    }
+
     /// Returns the question to ask right before it acts, and how it must be answered.
     fn asks(&self, _: &Context) -> Option<(&str, Confirmation)> {
         None

@@ -5,6 +5,7 @@
 
 use std::fmt;
 use std::path::{Path, PathBuf};
+use std::process::Stdio;
 
 use serde::{Deserialize, Serialize};
 use tokio::process::{Child, Command};
@@ -19,6 +20,8 @@ use baoctl_platform::{Result, find_auto_seal, refused};
 use baoctl_storage::barrier::offline::{EntryEdits, OfflineError, StoredCopy};
 
 const FILE: &str = "protection.json";
+/// File in a work directory whose servers end with the process that starts them.
+const TRANSIENT: &str = "transient";
 
 /// The protection of a work directory with the operator's data.
 #[derive(Debug, Serialize, Deserialize)]
@@ -74,6 +77,16 @@ impl LocalPlatform {
     /// True if the servers have a copy of the operator's data, and not sample data.
     pub fn has_copy(&self) -> bool {
         self.work_dir().join(FILE).exists()
+    }
+
+    /// Lets each server that starts from now on end with the process that starts it.
+    pub fn end_with_command(&self) -> Result<()> {
+        Ok(files::write_private(&self.work_dir().join(TRANSIENT), b"")?)
+    }
+
+    /// True after [`Self::end_with_command`].
+    pub fn ends_with_command(&self) -> bool {
+        self.work_dir().join(TRANSIENT).exists()
     }
 
     /// Protects the servers before they get a copy. Of its keys, only the path of their file stays.
@@ -136,8 +149,33 @@ impl fmt::Display for Protection {
     }
 }
 
+/// Returns a new process group that is killed when this process ends, also by SIGKILL.
+///
+/// Its first member is a shell that waits for the end of a pipe, which only this process holds.
+fn create_dependent_group() -> Result<i32> {
+    let shell = Path::new("/bin/sh");
+    let mut watcher = Command::new(shell)
+        .args(["-c", "read -r _; kill -s KILL 0"])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .process_group(0)
+        .spawn()
+        .map_err(file_error("run", shell))?;
+    let group = watcher.id().and_then(|it| i32::try_from(it).ok());
+    let pipe = watcher.stdin.take();
+    tokio::spawn(async move {
+        let _ = watcher.wait().await;
+        drop(pipe);
+    });
+    group.ok_or_else(|| refused!("the shell that ends the servers of a rehearsal did not start"))
+}
+
 /// Starts a server, in the sandbox if its work directory has that protection.
 pub(super) fn spawn(command: &mut Command, node: &NodeFiles) -> Result<Child> {
+    if node.work_dir().join(TRANSIENT).exists() {
+        command.process_group(create_dependent_group()?);
+    }
     let failed = file_error("run", Path::new(command.as_std().get_program()));
     let is_scratch = node.directory().ends_with(SCRATCH);
     let ports = match Protection::load(node.work_dir())? {

@@ -105,12 +105,39 @@ pub async fn has_foreign_stash(ctx: &Context, stashed: &SecretData) -> Result<bo
     let keys = ctx.find_source_keys().await?;
     let read = ctx.find::<KeysFingerprint>();
     ensure!(
-        read.is_none_or(|read| read.fingerprint == keys.fingerprint(ctx.run)),
+        read.is_none_or(|read| read.fits(&keys, ctx.run)),
         Remedy::OtherKeys,
         "the old unseal keys are needed to restore the unseal Secret: give those that the run \
          started with, for example with --keys-file"
     );
     Ok(!keys.includes_shares_of(stashed))
+}
+
+/// Returns the keys with this number of different shares.
+pub fn first_shares(keys: &Keys, count: usize) -> Keys {
+    let mut first = keys.clone();
+    first.shares.clear();
+    for share in &keys.shares {
+        let is_new = !first.includes(&Keys::of_shares(vec![share.clone()]));
+        if is_new && first.shares.len() < count {
+            first.shares.push(share.clone());
+        }
+    }
+    first
+}
+
+/// Returns the fields that take the place of another cluster's: no new field, and no spare share.
+async fn replace_foreign_fields(ctx: &Context, stashed: &SecretData) -> Result<SecretData> {
+    let (keys, read) = (ctx.find_stored_keys().await?, ctx.find::<KeysFingerprint>());
+    let mut parts = (1..keys.shares.len()).map(|count| first_shares(&keys, count));
+    let fewest = parts.find(|it| read.as_ref().is_some_and(|read| read.fits(it, ctx.run)));
+    let mut fields = fewest.as_ref().unwrap_or(&keys).to_secret();
+    fields.retain(|name, _| {
+        stashed
+            .get(name)
+            .is_some_and(|it| !it.expose_secret().is_empty())
+    });
+    Ok(fields)
 }
 
 /// Returns the fields that the unseal Secret gets back.
@@ -120,7 +147,7 @@ pub async fn fields_to_return(ctx: &Context, stashed: &SecretData) -> Result<Sec
     let is_stashed = ctx.state.results_of("stash-unseal-key").next().is_some();
     let is_undone = ctx.state.is_rolling_back() || !is_stashed;
     let mut fields = if !is_undone && has_foreign_stash(ctx, stashed).await? {
-        ctx.find_stored_keys().await?.to_secret()
+        replace_foreign_fields(ctx, stashed).await?
     } else {
         stashed.clone()
     };
@@ -147,10 +174,13 @@ pub async fn observe_returned_key(ctx: &Context) -> Result<Observation> {
         Some(stashed) => Some(fields_to_return(ctx, &stashed).await?),
         None => None,
     };
-    let read = ctx.find::<KeysFingerprint>().map(|read| read.fingerprint);
-    let found = live.as_ref().and_then(Keys::from_secret);
-    let found = found.map(|keys| keys.fingerprint(ctx.run));
-    let is_old = found.is_some() && found == read;
+    let (read, found) = (
+        ctx.find::<KeysFingerprint>(),
+        live.as_ref().and_then(Keys::from_secret),
+    );
+    let is_old = read
+        .zip(found)
+        .is_some_and(|(read, keys)| read.fits(&keys, ctx.run));
     Ok(match (unseal_key_of(live.as_ref()), unseal_key_of(stashed.as_ref())) {
         // Without a stashed copy it was written by hand.
         (Some(live), stashed) if stashed.map_or(is_old, |stashed| stashed == live) => {
