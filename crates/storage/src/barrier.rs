@@ -22,6 +22,7 @@ use sha2::{Digest as _, Sha256};
 use thiserror::Error;
 use zeroize::Zeroizing;
 
+use super::key::{ISSUER_CONFIG, strip_issuer_file};
 use super::shamir::{Secret, combine_shares};
 
 /// The root key, encrypted with the combined unseal shares.
@@ -133,7 +134,10 @@ impl Barrier {
         let term = value.first_chunk().map(|it| u32::from_be_bytes(*it));
         let key = term.and_then(|term| decode_key(self.0.get(&term)?));
         let key = key.ok_or_else(|| BarrierError::UnknownFormat(name.into()))?;
-        decrypt_bound(&key, value, name)
+        decrypt_bound(&key, value, name).or_else(|error| match strip_issuer_file(name) {
+            Some(mount) => decrypt_bound(&key, value, &format!("{mount}{ISSUER_CONFIG}")),
+            None => Err(error),
+        })
     }
 }
 

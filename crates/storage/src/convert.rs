@@ -1,6 +1,6 @@
 //! Converts a data directory or another snapshot into a Raft snapshot.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
@@ -10,7 +10,9 @@ use super::data_dir::{DataSource, DataSummary, ReadOptions, SkipReason, read};
 use super::digests::{Digest, DigestList, DigestWriter};
 use super::error::{DataFileProblem, Result, StorageError};
 use super::external_sort::ExternalSorter;
-use super::key::{hide_from_mount, is_vital, key_to_path};
+use super::key::{
+    DEFAULT_PROVIDER, ISSUER_CONFIG, hide_from_mount, is_vital, key_to_path, strip_issuer_file,
+};
 use super::snapshot::{Meta, RAFT_TLS, SnapshotReader, Written, entry_length, write};
 use baoctl_core::files::{PrivateFile, file_error};
 use baoctl_core::model::Meter;
@@ -168,12 +170,16 @@ pub fn convert_data(
     let mut converter = Converter::new(options)?;
     let mut check = options.manifest.map(ManifestCheck::new);
     let hash = check.is_some();
+    let mut issuers = IssuerFiles::default();
     let data = read(source, &options.data, hash, meter, &mut |entry| {
         if let (Some(check), Some(digest)) = (&mut check, entry.file) {
             check.add(entry.key, digest)?;
         }
         match entry.value {
-            Ok((value, digest)) => converter.add(entry.key, value, digest),
+            Ok((value, digest)) => {
+                issuers.add(entry.key, value);
+                converter.add(entry.key, value, digest)
+            }
             // Without a keyring the source is no data directory, which the error below says.
             Err(SkipReason::Empty) if is_vital(entry.key) && entry.key != KEYRING => Err(
                 StorageError::data_file(key_to_path(entry.key)?, DataFileProblem::Empty),
@@ -185,7 +191,34 @@ pub fn convert_data(
     if !converter.seal_material.contains_key(KEYRING) {
         return Err(StorageError::NoKeyring);
     }
+    for (key, value) in issuers.list_entries() {
+        converter.add(&key, value, Digest::of(value))?;
+    }
     converter.finish(data, out, meter)
+}
+
+/// Finds the files that a server on Raft reads under the key [`ISSUER_CONFIG`].
+///
+/// The entry under the file's own key stays, so a store has each entry of its data directory.
+#[derive(Default)]
+struct IssuerFiles {
+    by_mount: BTreeMap<String, Vec<u8>>,
+    identity_engines: BTreeSet<String>,
+}
+
+impl IssuerFiles {
+    fn add(&mut self, key: &str, value: &[u8]) {
+        if let Some(mount) = strip_issuer_file(key) {
+            self.by_mount.insert(mount.to_owned(), value.to_vec());
+        } else if let Some(mount) = key.strip_suffix(DEFAULT_PROVIDER) {
+            self.identity_engines.insert(mount.to_owned());
+        }
+    }
+
+    fn list_entries(&self) -> impl Iterator<Item = (String, &Vec<u8>)> {
+        let mounts = self.identity_engines.iter();
+        mounts.filter_map(|it| Some((format!("{it}{ISSUER_CONFIG}"), self.by_mount.get(it)?)))
+    }
 }
 
 /// Converts the entries of another snapshot, which is verified meanwhile.

@@ -29,6 +29,29 @@ pub(crate) const MAX_VALUE_BYTES: u64 = 256 << 20;
 /// The suffix of the files of unfinished writes.
 pub const TEMP_SUFFIX: &str = ".temp";
 
+/// The end of the one key that ends with a slash: the issuer of identity tokens, in each namespace.
+///
+/// File storage drops the slash, but the server asks Raft for the key with it, and the value is
+/// bound to that. Source: `oidcConfigStorageKey` of the server.
+pub const ISSUER_CONFIG: &str = "/oidc_tokens/config/";
+/// The end of the key of an entry that each identity engine has, and that no client can delete.
+pub const DEFAULT_PROVIDER: &str = "/oidc_provider/provider/default";
+
+/// Returns the key that file storage makes of a server's key.
+pub fn to_file_key(key: &str) -> &str {
+    let shortened = key.strip_suffix('/');
+    shortened
+        .filter(|_| key.ends_with(ISSUER_CONFIG))
+        .unwrap_or(key)
+}
+
+/// Returns the mount of a key that file storage may have made of [`ISSUER_CONFIG`].
+///
+/// A secret can have that name too: only a mount with [`DEFAULT_PROVIDER`] is an identity engine.
+pub fn strip_issuer_file(key: &str) -> Option<&str> {
+    key.strip_suffix(to_file_key(ISSUER_CONFIG))
+}
+
 /// True for an entry without which a server loses its keys, its mounts or all tokens.
 pub fn is_vital(key: &str) -> bool {
     let name = split_namespace(key).1;
@@ -89,6 +112,7 @@ pub fn path_to_key(path: &str) -> Result<Option<String>> {
 
 /// Returns the path, relative to the data directory, of the file that holds `key`.
 pub fn key_to_path(key: &str) -> Result<String> {
+    let key = to_file_key(key);
     check(key).map_err(|problem| StorageError::data_file(key, problem))?;
     let (directory, last) = split(key);
     Ok(format!("{directory}_{last}"))

@@ -100,35 +100,7 @@ impl StoredCopy {
             }
             Ok(())
         })?;
-        let keyring = core.get(KEYRING).ok_or(StorageError::NoKeyring)?;
-        let entry = |key: &str| core.get(key).map_or_default(Vec::as_slice);
-        let threshold = decode(SEAL, entry(SEAL))?["secret_threshold"].take();
-        let threshold = serde_json::from_value(threshold).map_err(|_| unknown_format(SEAL))?;
-        let barrier = Barrier::open(shares, threshold, entry(UNSEAL_KEYS), keyring)?;
-        let (mut tables, mut namespaces) = (BTreeMap::new(), BTreeMap::new());
-        let mut prefixes = BTreeMap::from([("root".to_owned(), String::new())]);
-        for (key, value) in &core {
-            let read = || decode(key, &barrier.decrypt_entry(key, value)?);
-            if let Some(uuid) = split_namespace(key).1.strip_prefix(CHILDREN) {
-                let (row, prefix) = (read()?, format!("namespaces/{uuid}/"));
-                prefixes.insert(text(&row, "id").to_owned(), prefix.clone());
-                namespaces.insert(prefix, text(&row, "path").to_owned());
-            } else if is_of_mount_table(key) {
-                tables.insert(key.clone(), read()?);
-            }
-        }
-        let mut mounts = Vec::new();
-        for (key, table) in &tables {
-            let rows = list_rows(table).iter();
-            mounts.extend(rows.map(|it| StoredMount::new(key, it, &namespaces)));
-        }
-        Ok(OpenCopy {
-            barrier,
-            mounts,
-            tables,
-            prefixes,
-            core_keys: core.into_keys().collect(),
-        })
+        OpenCopy::of(&core, shares)
     }
 }
 
@@ -176,6 +148,39 @@ pub struct OpenCopy {
 }
 
 impl OpenCopy {
+    /// Decrypts the data keys and the mount tables among these entries.
+    pub fn of(core: &BTreeMap<String, Vec<u8>>, shares: &[Secret]) -> Result<Self> {
+        let keyring = core.get(KEYRING).ok_or(StorageError::NoKeyring)?;
+        let entry = |key: &str| core.get(key).map_or_default(Vec::as_slice);
+        let threshold = decode(SEAL, entry(SEAL))?["secret_threshold"].take();
+        let threshold = serde_json::from_value(threshold).map_err(|_| unknown_format(SEAL))?;
+        let barrier = Barrier::open(shares, threshold, entry(UNSEAL_KEYS), keyring)?;
+        let (mut tables, mut namespaces) = (BTreeMap::new(), BTreeMap::new());
+        let mut prefixes = BTreeMap::from([("root".to_owned(), String::new())]);
+        for (key, value) in core {
+            let read = || decode(key, &barrier.decrypt_entry(key, value)?);
+            if let Some(uuid) = split_namespace(key).1.strip_prefix(CHILDREN) {
+                let (row, prefix) = (read()?, format!("namespaces/{uuid}/"));
+                prefixes.insert(text(&row, "id").to_owned(), prefix.clone());
+                namespaces.insert(prefix, text(&row, "path").to_owned());
+            } else if is_of_mount_table(key) {
+                tables.insert(key.clone(), read()?);
+            }
+        }
+        let mut mounts = Vec::new();
+        for (key, table) in &tables {
+            let rows = list_rows(table).iter();
+            mounts.extend(rows.map(|it| StoredMount::new(key, it, &namespaces)));
+        }
+        Ok(Self {
+            barrier,
+            mounts,
+            tables,
+            prefixes,
+            core_keys: core.keys().cloned().collect(),
+        })
+    }
+
     /// Returns the path by which clients know an entry; `None` for one of no mount.
     pub(crate) fn name_entry(&self, key: &str, value: &[u8]) -> Option<String> {
         let mount = self.mounts.iter().find(|it| key.starts_with(&it.entries))?;

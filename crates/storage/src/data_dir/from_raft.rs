@@ -1,11 +1,12 @@
 //! Makes the files of a data directory from a Raft snapshot.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::entry::encode;
 use super::pack::append_file;
 use crate::barrier::offline::{EntryEdits, OfflineError, Result, StoredCopy};
-use crate::key::{key_to_path, split};
+use crate::key::{key_to_path, split, strip_issuer_file, to_file_key};
 use crate::shamir::Secret;
 use crate::{Digest, DigestList, EntryFilter, StorageError};
 use baoctl_core::files::{PrivateFile, file_error};
@@ -47,10 +48,19 @@ pub fn archive_changes(
         }
         Ok(manifest.push(key, digest)?)
     };
+    // Two keys may have the file of an issuer. The server's own is the later one.
+    let mut issuers = BTreeMap::new();
     snapshot.for_each(|key, value| match edits.get(key) {
+        None if strip_issuer_file(to_file_key(key)).is_some() => {
+            issuers.insert(to_file_key(key).to_owned(), value.to_vec());
+            Ok(())
+        }
         None if filter.keeps(key) => add(key, value),
         _ => Ok(()),
     })?;
+    issuers
+        .iter()
+        .try_for_each(|(key, value)| add(key, value))?;
     for (key, value) in edits {
         value.iter().try_for_each(|value| add(key, value))?;
     }
