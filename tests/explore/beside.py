@@ -12,7 +12,7 @@ from script import Step
 from terminal import READS, Output, Watcher
 from verdicts import PATIENCE, Ended, Inconclusive, Violation
 from volume import BAO, Unserved, Volume
-from volume_accidents import ACCIDENTS, locate_old_copy
+from volume_accidents import ACCIDENTS, choose_files, locate_old_copy
 from world import World
 
 MIGRATE = ["migrate-raft"]
@@ -127,9 +127,11 @@ class Beside:
         return output
 
     def follow_change(self, output: Output) -> None:
-        """Takes the guide's manual step: the configuration gets the text that a command asks for."""
+        """Takes the manual step that a command or the guide asks for."""
         if output.words[0] == "rollback":
             self.volume.configure("file")
+        elif "Take the second directory off the volume" in output.text:
+            choose_files(self.volume)
         elif "make this change" in output.text:
             self.volume.configure("raft")
 
