@@ -54,6 +54,7 @@ const TOPICS: &[Topic] = topics![
     "roll-back-by-hand" "guide/roll-back-by-hand.md",
     "several-runs" "guide/several-runs.md",
     "clean-up" "guide/clean-up.md",
+    "clients" "guide/clients.md",
     "consistent-reads" "guide/consistent-reads.md",
     "health" "guide/health.md",
     "backups" "guide/backups.md",

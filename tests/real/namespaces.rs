@@ -1,5 +1,7 @@
 //! Nested child namespaces with local mounts and auth methods, on real servers.
 
+mod second_unseal;
+
 use std::time::Duration;
 
 use crate::behaviour::armed;

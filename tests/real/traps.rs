@@ -1,6 +1,8 @@
 //! Known traps of the migration, provoked on real servers. The numbers are those of
 //! `docs/traps.md`.
 
+mod clients;
+
 use std::fs;
 use std::time::Duration;
 

@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use uuid::Uuid;
 
 use super::{ClientAddress, Result};
+use crate::config::ApiAddress;
 use baoctl_core::journal::Armed;
 
 /// The result of [`Network::close_services`].
@@ -27,6 +28,10 @@ pub trait Network: Send + Sync {
     /// Lists the addresses of clients, with the servers behind each. It asks no server.
     async fn list_addresses(&self) -> Result<Vec<ClientAddress>> {
         Ok(Vec::new())
+    }
+    /// Returns the address that the servers name as theirs, as they are configured.
+    async fn read_api_address(&self) -> Result<ApiAddress> {
+        Ok(ApiAddress::Own(None))
     }
     /// Asks through a Service from inside its network. Fails unless an unsealed server answers.
     async fn ask_through(&self, _service: &str, _port: i32, _from: &str) -> Result<()> {

@@ -2,7 +2,7 @@
 
 use super::source::{self, SourceOperation};
 use super::{Command, OldData, Profile, RunKind};
-use baoctl_checks::context::{CheckGroup, DataOrigin, ExternalStorage, OfflineRun, fact};
+use baoctl_checks::context::{AutoSeal, CheckGroup, DataOrigin, ExternalStorage, OfflineRun, fact};
 use baoctl_core::journal::State;
 use baoctl_core::model::Remark;
 
@@ -44,6 +44,9 @@ fn list_leftovers(state: &State) -> Vec<Remark> {
             .unwrap_or_else(|| source::describe_old_data(state))
             .into(),
     ];
+    // On Raft an election follows the unseal.
+    let wait = "an unseal script must wait for 200 from sys/health before it writes";
+    leftovers.extend(fact::<AutoSeal>(state).is_none().then(|| wait.into()));
     // Those commands need the running server.
     let is_offline = fact::<OfflineRun>(state).is_some();
     leftovers.extend(super::request::suggest_next(state).filter(|_| !is_offline));

@@ -11,8 +11,8 @@ use super::server::check_version;
 use super::snapshot_file::SnapshotFile;
 use super::{Findings, describe_source, reachable, release};
 use crate::context::{
-    CLUSTER_SNAPSHOT, Configuration, Context, Keys, Problem, Remedy, Result, Source, Survey,
-    blocking, diagnose, observe_member_health, token,
+    ADD_MEMBERS, CLUSTER_SNAPSHOT, Configuration, Context, Keys, Problem, Remedy, Result, Source,
+    Survey, blocking, diagnose, observe_member_health, token,
 };
 use baoctl_bao::{Node, SealStatus};
 use baoctl_core::files::remove_file;
@@ -105,6 +105,9 @@ pub(super) async fn read_data(
 ) -> Result<Source> {
     let snapshot = read_snapshot(ctx, node, token).await?;
     super::snapshot_keys::check_cluster_keys(ctx, &snapshot, findings).await?;
+    if ctx.has_action(ADD_MEMBERS) {
+        super::server::clients::check_new_members(ctx, &snapshot, node, findings).await?;
+    }
     Ok(snapshot.statistics.summarize())
 }
 

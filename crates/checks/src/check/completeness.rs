@@ -8,6 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use itertools::Itertools;
 
 use super::Findings;
+use super::server::client_entries::ClientEntries;
+use super::server::clients;
+use super::server::second_unseal::MountTables;
 use crate::context::sealed_source::{AUTH_TABLES, CLUSTER, MOUNT_TABLES, SEAL, SealedData};
 use crate::context::{Configuration, Context, Error, Result, read_namespaces, read_tables};
 use baoctl_bao::SealStatus;
@@ -42,6 +45,8 @@ pub(super) struct Inventory {
     prefixes: BTreeMap<String, u64>,
     /// True if an audit device has logged a request.
     pub(super) has_audit_salt: bool,
+    pub(super) tables: MountTables,
+    pub(super) clients: ClientEntries,
 }
 
 impl Inventory {
@@ -56,6 +61,8 @@ impl Inventory {
 
     pub(super) fn add(&mut self, key: &str, bytes: u64) {
         let (namespace, name) = split_namespace(key);
+        self.tables.add(key);
+        self.clients.add_key(key, bytes);
         if bytes == 0 {
             if !key.ends_with(TEMP_SUFFIX) && is_data(name) {
                 self.empty.push(key.to_owned());
@@ -237,6 +244,14 @@ pub(super) async fn check(
     }
     let (mut stored, mut routes) = (None, None);
     if let Some(status) = status {
+        let server = is_serving.then(|| ctx.node(&ctx.first()?)).transpose()?;
+        Box::pin(clients::check_move(
+            ctx,
+            &inventory.clients,
+            server.as_deref(),
+            findings,
+        ))
+        .await?;
         stored = inventory.read_stored(ctx, status).await?;
         let served = read_served(ctx, status, inventory).await?;
         routes = served.as_ref().map(list_routes);

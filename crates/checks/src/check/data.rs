@@ -262,6 +262,10 @@ async fn check_namespaces(
         findings.pass(id, "no child namespaces");
         return Ok(());
     }
+    if let Some(panic) = statistics.inventory.tables.find_panic() {
+        findings.add(panic);
+        return Ok(());
+    }
     let found = counted(statistics.namespaces.len(), "child namespace");
     let obstacle = match server {
         Some(_) if statistics.sealed_namespaces > 0 => Some(

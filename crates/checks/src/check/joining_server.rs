@@ -102,6 +102,7 @@ pub(super) async fn check(
             read => read?,
         };
         super::snapshot_keys::check_cluster_keys(ctx, &snapshot, findings).await?;
+        super::server::clients::check_new_members(ctx, &snapshot, &node, findings).await?;
         let is_on_raft = ctx.platform.release().await?.storage == StorageKind::Raft;
         joining.max_entry_size = snapshot.statistics.large.find_limit(is_on_raft);
     } else {

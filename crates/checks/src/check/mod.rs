@@ -242,6 +242,8 @@ pub fn fail_requirement(ctx: &Context, why: String, checked: &mut Checked) {
 pub fn is_for_consent(finding: &Finding) -> bool {
     let harms = [
         reads::PLANNED,
+        server::clients::ISSUER,
+        server::clients::COUNTED_LOGINS,
         other_cluster::LEFT_BEHIND,
         unused_stores::OTHER_STORE,
         completeness::EMPTY_FILES,

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use super::server::second_unseal::find_panic_of_store;
 use crate::context::{Context, HandCopy, Result, VolumeStores};
 use baoctl_core::model::StorageKind::{self, File, Pebbledb, Raft};
 use baoctl_platform::FoundStore;
@@ -36,7 +37,7 @@ impl NextStart {
                  of {shown} and repeat the command"
             )));
         }
-        match (&state.files, &state.second_files) {
+        let next = match (&state.files, &state.second_files) {
             (Some(_), Some(second)) => Ok(block(format!(
                 "both {shown} and {} have data of file storage. Take the second directory off the volume if the \
                  first counts. Otherwise put its directories in place of those of the first",
@@ -51,7 +52,13 @@ impl NextStart {
             (Some(_), None) if state.are_files_closed() => judge_closed_files(ctx, state).await,
             (Some(_), None) => judge_open_files(ctx, state).await,
             (None, _) => judge_without_files(ctx, state).await,
+        }?;
+        if matches!(next, Self::OnRaft { .. } | Self::Unswitched)
+            && let Some(why) = find_panic_of_store(ctx).await
+        {
+            return Ok(block(why));
         }
+        Ok(next)
     }
 
     /// Says why the next start of an offline server would not serve all its data, if that is so.

@@ -150,6 +150,8 @@ async fn check_raft_data(
     } else {
         check_namespaces(findings, &snapshot);
     }
+    let clients = &snapshot.statistics.inventory.clients;
+    super::server::clients::check_move(source, clients, Some(node.as_ref()), findings).await?;
     let seal = super::snapshot::check_seal(source, findings, &snapshot).await;
     let data = snapshot.statistics.check_sizes(true, findings);
     Ok(seal.map(|_| data))

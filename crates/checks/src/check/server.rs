@@ -1,6 +1,9 @@
 //! Checks of the running source: version, seal, keys, audit devices and the way to it.
 
 pub(super) mod audit;
+pub(super) mod client_entries;
+pub(super) mod clients;
+pub(super) mod second_unseal;
 
 use std::time::Duration;
 

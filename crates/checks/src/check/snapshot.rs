@@ -133,7 +133,7 @@ pub(super) async fn check(
 pub(super) fn check_namespaces(findings: &mut Findings, snapshot: &SnapshotFile) {
     let (id, count) = ("data-namespaces", snapshot.statistics.namespaces.len());
     let found = counted(count, "child namespace");
-    if let Some(table) = &snapshot.unsplit_table {
+    if let Some(table) = &snapshot.statistics.inventory.tables.of_child {
         let why = format!("{found}, with the table {table}");
         let hint = "these are tables of file storage, and a server on Raft panics with them at its second unseal. Put the old data \
              directory on the volume of a server on file storage, and run `baoctl migrate-raft`";

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use itertools::Itertools;
 
 use super::data::EntryStatistics;
-use crate::context::sealed_source::{AUTH_TABLES, CLUSTER, MOUNT_TABLES, SALT, SEAL};
+use crate::context::sealed_source::{CLUSTER, SALT, SEAL};
 use crate::context::{Result, Snapshot};
 use baoctl_core::files::hash_file;
 use baoctl_core::model::Meter;
@@ -17,13 +17,6 @@ use baoctl_storage::{AUDIT_TABLES, SnapshotReader};
 /// Without these entries no server opens the snapshot as the same cluster.
 pub(super) const REQUIRED: [&str; 4] = [SEAL, KEYRING, UNSEAL_KEYS, CLUSTER];
 pub(super) const SEALED_SUMS: &str = "SHA256SUMS.sealed";
-
-/// True for a table of mounts or auth methods as file storage has it.
-///
-/// On Raft it has one entry per row; an unsplit one breaks a child namespace at the second unseal.
-fn is_mount_table(key: &str) -> bool {
-    MOUNT_TABLES.contains(&key) || AUTH_TABLES.contains(&key)
-}
 
 /// An intact snapshot.
 pub struct SnapshotFile {
@@ -37,8 +30,6 @@ pub struct SnapshotFile {
     pub(super) statistics: EntryStatistics,
     /// The values of [`REQUIRED`], [`AUDIT_TABLES`], [`SALT`] and [`SHAMIR_KEY`], if they exist.
     pub(super) entries: BTreeMap<String, Vec<u8>>,
-    /// A mount table of a child namespace in the layout of file storage.
-    pub(super) unsplit_table: Option<String>,
 }
 
 impl SnapshotFile {
@@ -47,7 +38,6 @@ impl SnapshotFile {
         let sha256 = hash_file(path)?;
         let mut snapshot = SnapshotReader::open(path)?;
         let (mut statistics, mut entries) = (EntryStatistics::default(), BTreeMap::new());
-        let mut unsplit_table = None;
         while let Some((key, value)) = snapshot.next_counted(meter)? {
             let bytes = value.len() as u64;
             statistics.add(key, bytes, bytes);
@@ -57,11 +47,7 @@ impl SnapshotFile {
             {
                 entries.insert(key.to_owned(), value.to_vec());
             }
-            let child = key.strip_prefix("namespaces/");
-            let within = child.and_then(|rest| rest.split_once('/'));
-            if within.is_some_and(|(_, key)| is_mount_table(key)) {
-                unsplit_table.get_or_insert_with(|| key.to_owned());
-            }
+            statistics.inventory.clients.add_value(key, value);
         }
         Ok(Self {
             path: path.to_owned(),
@@ -72,7 +58,6 @@ impl SnapshotFile {
             sealed_sums: snapshot.sealed_sums().unwrap_or_default().to_vec(),
             statistics,
             entries,
-            unsplit_table,
         })
     }
 

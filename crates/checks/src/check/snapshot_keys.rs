@@ -160,12 +160,13 @@ pub fn open_keyring_of(
     Ok(open_keyring(&entries, keys).map(|it| it.0))
 }
 
-/// Checks that a cluster with unseal shares works with the operator's, and with no others.
+/// Checks that a cluster survives an unseal, and works with the operator's shares and no others.
 pub(super) async fn check_cluster_keys(
     ctx: &Context,
     snapshot: &SnapshotFile,
     findings: &mut Findings,
 ) -> Result<()> {
+    findings.extend(Vec::from_iter(snapshot.find_panic()));
     let [why, cure] = RETIRED_KEY;
     match snapshot.open(&ctx.find_source_keys().await?) {
         Ok(opened) if !opened.has_retired_key => {

@@ -32,7 +32,7 @@ pub(super) async fn check(
     };
     let is_left_behind = ctx.children == ChildNamespaces::LeftBehind;
     if release.storage_name() != StorageKind::File.name() || is_left_behind {
-        let hint = "start it and unseal it first: without it, baoctl moves only a data directory of `file` storage";
+        let hint = "start it and unseal it first, unless `data-namespaces` fails: without it, baoctl moves only a data directory of `file` storage";
         findings.fail("server-unsealed", problem, hint);
         return Ok(None);
     }

@@ -17,11 +17,13 @@ use crate::api::client::{call, ignore_existing, unless_forbidden};
 use crate::api::fields::{Labels, pod_labels, pod_of, selector_of};
 use crate::api::labels::{MANAGED_BY, OURS, own_metadata};
 use crate::api::objects::from_json;
+use crate::release::layout::{API_ADDRESS, POD_NAME, first_env, server_container, with_pod_name};
 use baoctl_core::journal::Armed;
 use baoctl_platform::chart::fields::text;
 use baoctl_platform::chart::policy::{
     CILIUM, CILIUM_GROUP, CLUSTERWIDE, DIRECTIONS, Direction, Effect, Members,
 };
+use baoctl_platform::config::ApiAddress;
 use baoctl_platform::{ClientAddress, ClosedServices, Network, Result, bail};
 
 /// Raft's port in the chart.
@@ -245,6 +247,14 @@ impl KubernetesPlatform {
 impl Network for KubernetesPlatform {
     fn has_network(&self) -> bool {
         true
+    }
+
+    async fn read_api_address(&self) -> Result<ApiAddress> {
+        let set = self.stateful_set().await?;
+        let server = pod_of(&set).and_then(server_container);
+        let variable = server.and_then(|it| Some(with_pod_name(it, &first_env(it, &API_ADDRESS)?)));
+        let address = variable.or(self.server_config().await?.api_addr);
+        Ok(ApiAddress::of_template(address, POD_NAME))
     }
 
     async fn list_addresses(&self) -> Result<Vec<ClientAddress>> {

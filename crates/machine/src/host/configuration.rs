@@ -11,6 +11,7 @@ use super::text_files::is_configuration;
 use crate::local::{NODE_ID, RaftMember};
 use baoctl_core::files::{self, file_error};
 use baoctl_core::model::ClusterAddress;
+use baoctl_platform::config::ApiAddress;
 use baoctl_platform::config::hcl::{Object, is_json};
 use baoctl_platform::config::{self, RaftPeers, ServerConfig};
 use baoctl_platform::settings::name_of;
@@ -20,6 +21,14 @@ use baoctl_platform::{Error, RaftSwitch, Result, bail, refused};
 const INLINE_FILE: &str = "local.json";
 /// The data directory of the Linux packages. Raft gets it, unless the old stanza has a `path`.
 const PACKAGE_DATA: &str = "/opt/openbao/data";
+
+/// The variables that set `api_addr`.
+const API_VARIABLES: [&str; 4] = [
+    "BAO_API_ADDR",
+    "BAO_REDIRECT_ADDR",
+    "VAULT_API_ADDR",
+    "VAULT_REDIRECT_ADDR",
+];
 
 /// The server's configuration as its files are now.
 #[derive(Clone)]
@@ -136,6 +145,17 @@ impl Configuration {
             max_entry_size: parsed.max_entry_size,
             performance_multiplier: 1,
         })
+    }
+
+    /// Returns today's `api_addr`. A variable takes the place of the setting.
+    pub fn api_address(&self, installation: &Installation) -> ApiAddress {
+        let setup = &installation.setup;
+        let mut variables = setup.variables.iter().chain(&setup.process.variables);
+        if variables.any(|it| API_VARIABLES.contains(&it.as_str())) {
+            return ApiAddress::Own(None);
+        }
+        let address = self.parsed.api_addr.clone();
+        address.map_or(ApiAddress::Missing, |it| ApiAddress::Own(Some(it)))
     }
 
     /// Returns `api_addr` and `cluster_addr` as they are on Raft.

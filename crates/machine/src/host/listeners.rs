@@ -8,6 +8,7 @@ use super::HostPlatform;
 use super::configuration::Configuration;
 use super::installation::Runner;
 use baoctl_bao::{CLIENT_CERTIFICATE_HINT, HttpNode, Node, Transport, has_client_certificate};
+use baoctl_platform::config::ApiAddress;
 use baoctl_platform::config::{ServerConfig, is_metrics_only};
 use baoctl_platform::{AddressRole, ClientAddress, Endpoint, Network, Result, bail, refused};
 
@@ -48,6 +49,10 @@ impl HostPlatform {
 
 #[async_trait]
 impl Network for HostPlatform {
+    async fn read_api_address(&self) -> Result<ApiAddress> {
+        Ok(self.configuration()?.api_address(&self.installation))
+    }
+
     async fn list_addresses(&self) -> Result<Vec<ClientAddress>> {
         if self.installation.is_offline() {
             return Ok(Vec::new());

@@ -18,6 +18,7 @@ use baoctl_bao::{AuditDevice, HttpNode};
 use baoctl_core::files::{self, file_error};
 use baoctl_core::journal::Armed;
 use baoctl_core::model::{Finding, StorageKind, Target};
+use baoctl_platform::config::ApiAddress;
 use baoctl_platform::config::seal::copy_stanzas;
 use baoctl_platform::standbys::ConsistentReads;
 use baoctl_platform::{
@@ -333,6 +334,10 @@ impl Backups for LocalPlatform {}
 
 #[async_trait]
 impl Network for LocalPlatform {
+    async fn read_api_address(&self) -> Result<ApiAddress> {
+        Ok(ApiAddress::Own(Some(self.address())))
+    }
+
     async fn list_addresses(&self) -> Result<Vec<ClientAddress>> {
         let replicas = self.release().await?.replicas;
         let describe = |(index, member): (u32, String)| {

@@ -1,5 +1,6 @@
 //! The server's configuration (HCL 1 or JSON): reads it, and switches its storage stanza to Raft.
 
+mod api_address;
 mod differences;
 pub mod edits;
 pub mod hcl;
@@ -16,6 +17,7 @@ use std::fmt::Write;
 
 use serde_json::{Value, json};
 
+pub use self::api_address::ApiAddress;
 pub use self::differences::list_differences;
 use self::edits::edit_json;
 use self::hcl::{Block, Object};

@@ -111,6 +111,9 @@ async fn examine_closed(ctx: &Context, member: &str) -> Result<Option<String>> {
         return Ok(Some((*damage).to_owned()));
     }
     let store = read_file(ctx, file.clone()).await?;
+    if !ctx.is_overwrite() {
+        store.require_no_panic()?;
+    }
     let keys = ctx.find_source_keys().await?;
     if let Some(flaw) = store.find_flaw(&keys)? {
         return Ok(Some(flaw));

@@ -10,6 +10,7 @@ use crate::action::support::opening::save_member;
 use crate::action::support::seal_opening::{ScratchSeal, SealTrial};
 use crate::action::support::voters::read_raft_id;
 use baoctl_bao::Node;
+use baoctl_checks::check::SnapshotFile;
 use baoctl_core::files::remove_file;
 
 /// Lists the members of `--gone` that have data and are no peers, and refuses other such members.
@@ -78,7 +79,9 @@ pub(super) async fn examine_followers(
                 .filter(|it| *it != Breakage::NotTried)
                 .map(String::from)
         } else if health.up.contains(&id) {
-            match save_member(ctx, member, &keys).await {
+            let saved = save_member(ctx, member, &keys).await;
+            saved.iter().try_for_each(SnapshotFile::require_no_panic)?;
+            match saved {
                 Ok(snapshot) => match try_seal(ctx, (name, &snapshot), &mut seal).await {
                     // A member that starts again would stay sealed.
                     Some(SealTrial::Fails(why)) if member == leader.name() => bail!("{why}"),

@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use super::sealed_entries::mark_known_damage;
 use crate::action::RETURN_POINT;
 use crate::action::prelude::*;
+use crate::action::support::opening::read_file;
 use crate::action::support::run_files::{BACKUP_SNAPSHOT, GIVEN_SNAPSHOT, MEMBER_STORES};
 use baoctl_checks::check::list_damage;
 use baoctl_checks::context::EXAMINE_MEMBERS;
@@ -112,6 +113,9 @@ pub(super) async fn save_store(ctx: &Context, member: &str, out: &Path) -> Resul
 /// Tests each entry of a saved store.
 async fn judge_store(ctx: &Context, mut store: MemberStore) -> Result<MemberStore> {
     let (file, keys) = (ctx.file(&store.file), ctx.find_source_keys().await?);
+    if !ctx.is_overwrite() {
+        read_file(ctx, file.clone()).await?.require_no_panic()?;
+    }
     (store.flaw, store.details.damaged) = blocking(move || list_damage(&file, &keys, None)).await?;
     store.details.next_version = ctx.platform.release().await?.version;
     Ok(store)

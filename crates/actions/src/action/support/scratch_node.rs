@@ -11,6 +11,9 @@ use baoctl_bao::{Health, Node};
 use baoctl_platform::ScratchOptions;
 use baoctl_platform::scratch::ScratchStore;
 
+/// Calls without an answer, one a second, after which a scratch node without a panic counts as dead.
+const MISSED_ANSWERS: u32 = 15;
+
 /// Restores a snapshot on a new scratch node, and unseals it with the old shares.
 pub async fn restore_with_shares(
     ctx: &Context,
@@ -30,8 +33,7 @@ pub async fn restore_with_shares(
     ctx.meter.waiting("the scratch node to initialise");
     let temporary = node.init(1, 1, armed).await?;
     timings.init = watch.lap();
-    unseal_node(ctx, node, &temporary, armed).await?;
-    await_scratch_leader(ctx, node).await?;
+    open_scratch(ctx, node, &temporary, armed).await?;
     timings.lead = watch.lap();
     let meter = ctx.meter.as_ref();
     node.restore_snapshot(&temporary.token, snapshot, meter, armed)
@@ -44,9 +46,8 @@ pub async fn restore_with_shares(
     if was_restarted {
         timings.restore += SLEEP - timings.start;
     }
-    let unsealed = unseal_node(ctx, node, &ctx.find_source_keys().await?, armed).await;
-    unsealed.map_err(|it| explain_wrong_key(ctx, it))?;
-    await_scratch_leader(ctx, node).await?;
+    let opened = open_scratch(ctx, node, &ctx.find_source_keys().await?, armed).await;
+    opened.map_err(|it| explain_wrong_key(ctx, it))?;
     timings.reopen = watch.lap();
     Ok(started)
 }
@@ -110,8 +111,7 @@ pub async fn lead_on_store(
         if ctx.lacks_keys() {
             return Ok(node);
         }
-        unseal_node(ctx, node.as_ref(), &ctx.find_source_keys().await?, armed).await?;
-        await_scratch_leader(ctx, node.as_ref()).await?;
+        open_scratch(ctx, node.as_ref(), &ctx.find_source_keys().await?, armed).await?;
         timings.lead = watch.lap();
         Ok::<_, Error>(node)
     };
@@ -124,6 +124,48 @@ pub async fn lead_on_store(
         )),
         _ => error,
     })
+}
+
+/// Unseals the scratch node, and waits until it leads or has died.
+async fn open_scratch(ctx: &Context, node: &dyn Node, keys: &Keys, armed: &Armed) -> Result<()> {
+    let open = async {
+        unseal_node(ctx, node, keys, armed).await?;
+        await_scratch_leader(ctx, node).await
+    };
+    let words = tokio::select! {
+        biased;
+        opened = open => match opened {
+            Err(error) if error.is_transient() => match ctx.read_scratch_words().await {
+                (words, true) => words,
+                _ => return Err(error),
+            },
+            opened => return opened,
+        },
+        words = await_death(ctx, node) => words,
+    };
+    bail!("the scratch node has died. Its log ends with {words:?}")
+}
+
+/// Returns the last words of the scratch node, once it has panicked or stays away.
+async fn await_death(ctx: &Context, node: &dyn Node) -> String {
+    let mut missed = 0;
+    loop {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let status = node.seal_status().await;
+        let is_away = matches!(
+            status,
+            Err(baoctl_bao::Error::Unreachable { .. } | baoctl_bao::Error::Broken { .. })
+        );
+        if !is_away || !ctx.platform.answers().await {
+            missed = 0;
+            continue;
+        }
+        missed += 1;
+        let (words, has_panicked) = ctx.read_scratch_words().await;
+        if has_panicked || missed >= MISSED_ANSWERS {
+            return words;
+        }
+    }
 }
 
 /// Waits until the scratch node is active.
@@ -145,5 +187,9 @@ pub async fn await_scratch_leader(ctx: &Context, node: &dyn Node) -> Result<()> 
 /// Returns the line in which the scratch node says why it cannot lead.
 pub async fn read_failure_to_lead(ctx: &Context) -> Option<String> {
     let log = ctx.platform.scratch_log(LOG_LINES).await.ok()?;
-    find_failure_to_lead(&log).map(str::to_owned)
+    if let Some(line) = find_failure_to_lead(&log) {
+        return Some(line.to_owned());
+    }
+    let (words, has_panicked) = ctx.read_scratch_words().await;
+    has_panicked.then_some(words)
 }

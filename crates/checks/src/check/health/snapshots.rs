@@ -6,6 +6,7 @@ use super::{HealthCheck, HealthReport, STORE_ENTRIES};
 use crate::check::damage::EntryTest;
 use crate::check::keys::{OTHER_TOKEN, TOKEN};
 use crate::check::reads::ObservedReads;
+use crate::check::server::clients;
 use crate::check::snapshot_contents::NAMESPACES;
 use crate::check::{Findings, KEYS_SNAPSHOT, RETIRED_KEY, SealedSums, SnapshotFile};
 use crate::context::{Error, FOLLOW_LIMIT, Keys, Remedy, Result, Source, blocking};
@@ -128,6 +129,7 @@ impl HealthCheck<'_> {
             let why = format!("the shares in the unseal Secret would not unseal {member}");
             found.fail("keys-unseal-secret", why, "write today's shares into it");
         }
+        clients::check_cluster(self.ctx, &file, (node.as_ref(), keys), found).await?;
         let large = &file.statistics.large;
         large.check_member(self.ctx, member, found).await?;
         let data = file.statistics.summarize();
@@ -191,6 +193,9 @@ impl HealthReport {
 
 /// Judges a snapshot whose checksums match. `diagnosis` leads to the member's log.
 pub fn judge_snapshot(member: &str, file: &SnapshotFile, keys: &Keys, diagnosis: &str) -> Finding {
+    if let Some(panic) = file.find_panic() {
+        return panic;
+    }
     let (id, seal) = (KEYS_SNAPSHOT, file.seal());
     let kind = if file.is_of_store {
         "store"

@@ -31,6 +31,14 @@ impl Context {
         find_last_words(&self.read_log(member, LOG_LINES).await)
     }
 
+    /// Returns the last reason in the scratch node's log, and true if that is a panic.
+    pub async fn read_scratch_words(&self) -> (String, bool) {
+        let log = self.platform.scratch_log(LOG_LINES).await;
+        let words = find_last_words(&log.unwrap_or_default());
+        let has_panicked = is_panic(&words);
+        (words, has_panicked)
+    }
+
     /// True if a member's server has last ended on damaged Raft files.
     pub async fn has_logged_damage(&self, member: &str) -> bool {
         is_damage(&self.read_last_words(member).await)
@@ -44,12 +52,15 @@ fn find_last_words(log: &[String]) -> String {
         .clone()
         .next_back()
         .is_some_and(|it| it.contains(".go:"));
-    let is_panic = |it: &&str| it.starts_with("panic: ") || it.starts_with("fatal error: ");
-    match lines.clone().rfind(is_panic).filter(|_| is_stack) {
+    match lines.clone().rfind(|it| is_panic(it)).filter(|_| is_stack) {
         Some(panic) => panic.to_owned(),
         // Some errors have their cause in a line of its own.
         None => lines.tail(2).join(" | "),
     }
+}
+
+fn is_panic(line: &str) -> bool {
+    line.starts_with("panic: ") || line.starts_with("fatal error: ")
 }
 
 /// True if a server's last words blame its Raft files.
