@@ -112,6 +112,13 @@ impl JudgedVolume {
                 };
                 next.extend(can_give_up.iter().map(give_up));
             }
+            NextStart::Blocked { .. }
+                if self.state.files.is_some() && self.state.second_files.is_some() =>
+            {
+                next.push(format!(
+                    "migrate-raft --{LOSE_WRITES_OF} raft    # moves the first, and keeps the second and the Raft store aside"
+                ));
+            }
             NextStart::Blocked { .. } => next.push(format!("{command}    # after that")),
             NextStart::InFiles { .. } => next.push("migrate-raft".to_owned()),
             NextStart::Unswitched => {

@@ -277,6 +277,21 @@ fn archive_from_before_the_move_is_moved_again() {
 }
 
 #[test]
+fn old_archive_beside_the_fenced_files_moves_only_with_a_flag() {
+    let volume = Volume::stopped(&[]);
+    volume.change("tar -cf ../before.tar .");
+    volume.migrate(&[]).expect_code(0);
+    volume.change("rm -f audit auth core logical sys; tar -xf ../before.tar");
+    volume
+        .migrate(&[])
+        .expect_code(5)
+        .expect_words(&["file-aside", ASKS]);
+    volume.migrate(&["--lose-writes-of=raft"]).expect_code(0);
+    volume.change("test -f .baoctl-file-aside-*/core/_keyring");
+    volume.serve(NEW, "raft");
+}
+
+#[test]
 fn files_beside_a_later_pebbledb_store_move_only_with_a_flag() {
     let volume = Volume::stopped(&[]);
     let (old, store) = (volume.read_config(), volume.data().join("pebbledb"));

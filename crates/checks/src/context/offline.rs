@@ -28,10 +28,16 @@ impl Context {
         self.platform.stores()?.offline()
     }
 
-    /// Reads that volume.
+    /// Reads that volume. Second files do not count once the writes since their move are given up.
     pub fn read_offline_state(&self) -> Result<Option<OfflineState>> {
         let state = self.offline_volume().map(OfflineVolume::read_state);
-        Ok(state.transpose()?)
+        let mut state = state.transpose()?;
+        if let Some(state) = state.as_mut().filter(|it| it.files.is_some()) {
+            state
+                .second_files
+                .take_if(|_| self.gives_up(StorageKind::Raft));
+        }
+        Ok(state)
     }
 
     /// True if the operator has given up the writes of this storage.

@@ -85,5 +85,7 @@ pub trait OfflineVolume: Send + Sync {
     /// Gives the configuration the switch of a finished run again, if its file can be written.
     fn repeat_switch(&self, armed: &Armed) -> Result<()>;
     /// Finishes the fence of a run that cannot go on, and forgets its switch of the configuration.
+    ///
+    /// Second files get another name, which no command removes.
     fn prepare_new_run(&self, armed: &Armed) -> Result<()>;
 }

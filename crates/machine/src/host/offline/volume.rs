@@ -4,6 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use uuid::Uuid;
+
 use super::WORK;
 use crate::host::configuration::Configuration;
 use crate::host::offline_server::NAME;
@@ -119,6 +121,11 @@ impl OfflineVolume for HostPlatform {
         let data = self.files(NAME)?.data();
         if fence::is_raised(&data) {
             fence::raise(&data)?;
+        } else if let Some(second) = find_files(data.join(fence::ASIDE)) {
+            files::rename(
+                &second,
+                &data.join(format!("{WORK}-{}-{}", fence::ASIDE, Uuid::now_v7())),
+            )?;
         }
         self.record_switch(None)
     }
