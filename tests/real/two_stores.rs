@@ -93,8 +93,9 @@ fn data_beside_an_empty_pebbledb_store_is_named_and_comes_back() {
         .expect_words(&["also has data of file storage"]);
     target
         .run(&["check"])
-        .expect_code(0)
-        .expect_words(&["is intact", "which is empty"]);
+        .expect_code(5)
+        .expect_words(&["openbao-0 is empty. The data is intact", "which is empty"])
+        .expect_words(&["next, to serve clients again: `baoctl migrate-raft"]);
     let output = target.run(&[&MIGRATE[..], &["--json", "--voters=1"]].concat());
     assert_compared_on(&output.expect_code(0).summary(), 1);
     target.assert_data(FIRST);
