@@ -244,11 +244,11 @@ pub(super) async fn check(
     }
     let (mut stored, mut routes) = (None, None);
     if let Some(status) = status {
-        let server = is_serving.then(|| ctx.node(&ctx.first()?)).transpose()?;
+        let node = is_serving.then(|| ctx.node(&ctx.first()?)).transpose()?;
         Box::pin(clients::check_move(
             ctx,
             &inventory.clients,
-            server.as_deref(),
+            node.as_deref(),
             findings,
         ))
         .await?;
