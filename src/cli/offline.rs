@@ -116,7 +116,7 @@ impl JudgedVolume {
                 if self.state.files.is_some() && self.state.second_files.is_some() =>
             {
                 next.push(format!(
-                    "migrate-raft --{LOSE_WRITES_OF} raft    # moves the first, and keeps the second and the Raft store aside"
+                    "migrate-raft --{LOSE_WRITES_OF} raft    # moves the first, without the writes that only the second or the Raft store has"
                 ));
             }
             NextStart::Blocked { .. } => next.push(format!("{command}    # after that")),

@@ -17,7 +17,7 @@ use crate::context::{
     Source, blocking,
 };
 use baoctl_bao::{AuditDevice, SealStatus};
-use baoctl_core::model::{StorageKind, counted};
+use baoctl_core::model::{Finding, StorageKind, counted};
 use baoctl_platform::{Platform, RaftSwitch, Release, Volume, find_auto_seal};
 use baoctl_storage::barrier::{Barrier, BarrierError, UNSEAL_KEYS};
 use baoctl_storage::input::FoundSnapshot;
@@ -88,10 +88,10 @@ pub(super) async fn check(
         ctx.add_facts([(CheckedContents::NAME.to_owned(), json!(contents))].into());
         (id, snapshot.check_audit(ctx, findings, &barrier, &release))
     } else {
-        let why = "only the seal opens the data: its entries, plugins and audit devices are not checked yet";
+        let why = "entries, plugins and audit devices: only the seal opens the data";
         let hint = "before it changes anything, the run tests the seal on a copy. With recovery keys or a root token it \
                     checks entries and plugins too. Keep the audit stanzas as they were";
-        findings.warn("snapshot-keys", why, hint);
+        findings.add(Finding::unchecked("snapshot-keys", why).with_hint(hint));
         // The trial compares the id, or finds it.
         let found = ctx.find::<Source>().map(|it| it.cluster_id);
         let known = found.or(from.cluster_id.clone());

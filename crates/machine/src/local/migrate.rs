@@ -149,6 +149,8 @@ fn link_each(from: &Path, to: &Path, is_excluded: impl Fn(&str) -> bool) -> Resu
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]
