@@ -422,7 +422,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__backup)
-            opts="-y -n -q -v -h --keep --schedule --s3 --s3-host --s3-secret --fetch --dry-run --yes --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --cluster-dir --keys-file --keys-command --keys-fd --ask-keys --json --quiet --verbose --repo --help"
+            opts="-y -n -q -v -h --keep --schedule --s3 --s3-host --s3-secret --fetch --dry-run --yes --skip-entries --accept --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --cluster-dir --keys-file --keys-command --keys-fd --ask-keys --json --quiet --verbose --repo --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -449,6 +449,10 @@ _baoctl() {
                     return 0
                     ;;
                 --fetch)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --accept)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
@@ -548,7 +552,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__check)
-            opts="-n -q -v -h --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --source --vault --skip-entries --from-snapshot --cluster-id --cluster-dir --keys-file --keys-command --keys-fd --ask-keys --json --quiet --verbose --repo --help"
+            opts="-n -q -v -h --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --extends --voters --standby-reads --consistent-reads --lose-audit --accept --source --vault --skip-entries --from-snapshot --cluster-id --cluster-dir --keys-file --keys-command --keys-fd --ask-keys --json --quiet --verbose --repo --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -626,12 +630,16 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --extends)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --accept)
-                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --vault)
@@ -794,7 +802,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__docs)
-            opts="-h --help overview install quick-start concepts routes troubleshoot commands flags host-details land whole-way terminal platforms rehearse kubernetes hosts containers auto-unseal vault other-storages gitops other-tools guard rescue damaged-data moved-by-hand when-it-stops roll-back roll-back-by-hand several-runs clean-up consistent-reads health backups monitoring alerts repair recover-a-host scale migrate-seal rotate-keys upgrade restart restore read-a-snapshot reseed runbooks pipelines runbook-format glossary keys checks exit-codes events files limits compatibility guarantees performance traps policy rbac guard-policy"
+            opts="-h --help overview install quick-start concepts routes troubleshoot commands flags host-details land whole-way terminal platforms rehearse kubernetes hosts containers auto-unseal vault other-storages gitops other-tools guard rescue damaged-data moved-by-hand when-it-stops roll-back roll-back-by-hand several-runs clean-up clients consistent-reads health backups monitoring alerts repair recover-a-host scale migrate-seal rotate-keys upgrade restart restore read-a-snapshot reseed runbooks pipelines runbook-format glossary keys checks exit-codes events files limits compatibility guarantees performance traps policy rbac guard-policy"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1504,7 +1512,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__join)
-            opts="-n -y -q -v -h --certificate --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --certificate --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --extends --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1586,12 +1594,16 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --extends)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --accept)
-                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --from)
@@ -1778,7 +1790,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__migrate__subcmd__raft)
-            opts="-n -y -q -v -h --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --accept-single-backup --lose-writes-of --source --take-services --repo --cluster-dir --help"
+            opts="-n -y -q -v -h --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --extends --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --accept-single-backup --lose-writes-of --source --take-services --repo --cluster-dir --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -1856,12 +1868,16 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --extends)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --accept)
-                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --from)
@@ -1924,7 +1940,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__migrate__subcmd__seal)
-            opts="-n -y -q -v -h --seal --seal-secret --seal-stanza --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
+            opts="-n -y -q -v -h --seal --seal-secret --seal-stanza --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --extends --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2014,12 +2030,16 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --extends)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --accept)
-                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --from)
@@ -2074,7 +2094,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__migrate__subcmd__vault)
-            opts="-n -y -q -v -h --vault --take-services --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --vault --take-services --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --extends --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2156,12 +2176,16 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --extends)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --accept)
-                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --from)
@@ -2208,7 +2232,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__rehearse)
-            opts="-q -v -h --entries --large --namespaces --shares --threshold --seal --source --data-dir --from-snapshot --cluster-id --keys-file --keys-command --keys-fd --ask-keys --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --work-dir --bao --run-programs --keep --discard --stop --source-only --from --until --max-outage --no-rollback --approve --approver --json --quiet --verbose --help"
+            opts="-q -v -h --entries --large --namespaces --shares --threshold --seal --source --data-dir --from-snapshot --cluster-id --keys-file --keys-command --keys-fd --ask-keys --runbook --extends --voters --standby-reads --consistent-reads --lose-audit --accept --work-dir --bao --run-programs --keep --discard --stop --source-only --from --until --max-outage --no-rollback --approve --approver --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2262,12 +2286,16 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --extends)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --accept)
-                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --work-dir)
@@ -2306,7 +2334,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__repair)
-            opts="-n -y -q -v -h --certificate --gone --from-backup --lose-writes --lose-entries --token-out --only-unseal --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --certificate --gone --from-backup --lose-writes --lose-entries --token-out --only-unseal --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --extends --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2400,12 +2428,16 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --extends)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --accept)
-                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --from)
@@ -2546,7 +2578,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__reseed)
-            opts="-n -y -q -v -h --lose-data --sops-file --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --lose-data --sops-file --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --extends --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2628,12 +2660,16 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --extends)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --accept)
-                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --from)
@@ -2680,7 +2716,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__restart)
-            opts="-n -y -q -v -h --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --extends --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2758,12 +2794,16 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --extends)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --accept)
-                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --from)
@@ -2810,7 +2850,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__restore)
-            opts="-n -y -q -v -h --from-directory --cluster-id --overwrite --gone --follow --certificate --lose-entries --lose-writes --token-out --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
+            opts="-n -y -q -v -h --from-directory --cluster-id --overwrite --gone --follow --certificate --lose-entries --lose-writes --token-out --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --extends --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -2912,12 +2952,16 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --extends)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --accept)
-                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --from)
@@ -3212,7 +3256,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__rotate__subcmd__keys)
-            opts="-n -y -q -v -h --key-shares --shares --key-threshold --threshold --out --encrypt-to --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
+            opts="-n -y -q -v -h --key-shares --shares --key-threshold --threshold --out --encrypt-to --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --extends --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3314,12 +3358,16 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --extends)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --accept)
-                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --from)
@@ -3664,7 +3712,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__scale)
-            opts="-n -y -q -v -h --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
+            opts="-n -y -q -v -h --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --extends --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -3742,12 +3790,16 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --extends)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --accept)
-                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --from)
@@ -4094,12 +4146,32 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__snapshot__subcmd__verify)
-            opts="-h --help"
+            opts="-h --skip-entries --accept --keys-file --keys-command --keys-fd --ask-keys --seal-key-file --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 3 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
             fi
             case "${prev}" in
+                --accept)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --keys-file)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --keys-command)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --keys-fd)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
+                --seal-key-file)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 *)
                     COMPREPLY=()
                     ;;
@@ -4206,7 +4278,7 @@ _baoctl() {
             return 0
             ;;
         baoctl__subcmd__upgrade)
-            opts="-n -y -q -v -h --to --image --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
+            opts="-n -y -q -v -h --to --image --platform --unit --container --config --host --context --namespace --release --kubeconfig --driver --force-conflicts --chart --values --helper-image --unseal-secret --work-dir --journal --runbook --extends --voters --standby-reads --consistent-reads --lose-audit --accept --dry-run --from --until --max-outage --no-rollback --approve --approver --keys-file --keys-command --keys-fd --ask-keys --yes --confirm-outage --json --quiet --verbose --repo --cluster-dir --help"
             if [[ ${cur} == -* || ${COMP_CWORD} -eq 2 ]] ; then
                 COMPREPLY=( $(compgen -W "${opts}" -- "${cur}") )
                 return 0
@@ -4292,12 +4364,16 @@ _baoctl() {
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
+                --extends)
+                    COMPREPLY=($(compgen -f "${cur}"))
+                    return 0
+                    ;;
                 --voters)
                     COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --accept)
-                    COMPREPLY=($(compgen -W "keys-out host-seal-reboot server-plugins server-registration" -- "${cur}"))
+                    COMPREPLY=($(compgen -f "${cur}"))
                     return 0
                     ;;
                 --from)

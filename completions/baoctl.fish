@@ -78,11 +78,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l unseal-secret -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l extends -d 'Add the hooks of that file to this built-in runbook, whatever its `extends` says' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l voters -d 'Members of the cluster afterwards' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
-host-seal-reboot\t''
-server-plugins\t''
-server-registration\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l accept -d 'Continue although this check finds a risk, or cannot be made' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l vault -l source -d 'Check the move of this other release to the target' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l from-snapshot -d 'Use this Raft snapshot instead of a server\'s data, in any form that `restore` takes' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l cluster-id -d 'Id of the cluster that the snapshot must come from, as `bao status` shows it' -r
@@ -154,11 +152,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l unseal-se
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l extends -d 'Add the hooks of that file to this built-in runbook, whatever its `extends` says' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l voters -d 'Members of the cluster afterwards' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
-host-seal-reboot\t''
-server-plugins\t''
-server-registration\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l accept -d 'Continue although this check finds a risk, or cannot be made' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -211,11 +207,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l unseal-s
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l extends -d 'Add the hooks of that file to this built-in runbook, whatever its `extends` says' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l voters -d 'Members of the cluster afterwards' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
-host-seal-reboot\t''
-server-plugins\t''
-server-registration\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l accept -d 'Continue although this check finds a risk, or cannot be made' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-vault" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -261,11 +255,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l unseal-secret -d 
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l extends -d 'Add the hooks of that file to this built-in runbook, whatever its `extends` says' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l voters -d 'Members of the cluster afterwards' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
-host-seal-reboot\t''
-server-plugins\t''
-server-registration\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l accept -d 'Continue although this check finds a risk, or cannot be made' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand join" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -315,11 +307,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l unseal-secret 
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l extends -d 'Add the hooks of that file to this built-in runbook, whatever its `extends` says' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l voters -d 'Members of the cluster afterwards' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
-host-seal-reboot\t''
-server-plugins\t''
-server-registration\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l accept -d 'Continue although this check finds a risk, or cannot be made' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restore" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -367,11 +357,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l unseal-secret -
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l extends -d 'Add the hooks of that file to this built-in runbook, whatever its `extends` says' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l voters -d 'Members of the cluster afterwards' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
-host-seal-reboot\t''
-server-plugins\t''
-server-registration\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l accept -d 'Continue although this check finds a risk, or cannot be made' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand reseed" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -699,11 +687,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l unseal-secret -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l extends -d 'Add the hooks of that file to this built-in runbook, whatever its `extends` says' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l voters -d 'Members of the cluster afterwards' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
-host-seal-reboot\t''
-server-plugins\t''
-server-registration\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l accept -d 'Continue although this check finds a risk, or cannot be made' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand scale" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -752,11 +738,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l unseal-se
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l extends -d 'Add the hooks of that file to this built-in runbook, whatever its `extends` says' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l voters -d 'Members of the cluster afterwards' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
-host-seal-reboot\t''
-server-plugins\t''
-server-registration\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l accept -d 'Continue although this check finds a risk, or cannot be made' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-seal" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -806,11 +790,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l unseal-sec
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l extends -d 'Add the hooks of that file to this built-in runbook, whatever its `extends` says' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l voters -d 'Members of the cluster afterwards' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
-host-seal-reboot\t''
-server-plugins\t''
-server-registration\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l accept -d 'Continue although this check finds a risk, or cannot be made' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rotate-keys" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -858,11 +840,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l unseal-secret 
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l extends -d 'Add the hooks of that file to this built-in runbook, whatever its `extends` says' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l voters -d 'Members of the cluster afterwards' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
-host-seal-reboot\t''
-server-plugins\t''
-server-registration\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l accept -d 'Continue although this check finds a risk, or cannot be made' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand upgrade" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -908,11 +888,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l unseal-secret 
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l extends -d 'Add the hooks of that file to this built-in runbook, whatever its `extends` says' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l voters -d 'Members of the cluster afterwards' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
-host-seal-reboot\t''
-server-plugins\t''
-server-registration\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l accept -d 'Continue although this check finds a risk, or cannot be made' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand restart" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -960,11 +938,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l unseal-secret -
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l work-dir -d 'Directory for the run\'s files, and for local servers' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l journal -d 'Journal of the run, if it was moved' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l extends -d 'Add the hooks of that file to this built-in runbook, whatever its `extends` says' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l voters -d 'Members of the cluster afterwards' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
-host-seal-reboot\t''
-server-plugins\t''
-server-registration\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l accept -d 'Continue although this check finds a risk, or cannot be made' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l from -d 'First step to run, if those before it are done' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l until -d 'Last step to run' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand repair" -l max-outage -d 'Limit of the outage, for example 60s' -r
@@ -1002,11 +978,9 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keys-file -d 
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l runbook -d 'Follow another runbook: a name that `baoctl runbook list` prints, or a file with your own steps' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l extends -d 'Add the hooks of that file to this built-in runbook, whatever its `extends` says' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l voters -d 'Members of the cluster afterwards' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l accept -d 'Continue although this check fails' -r -f -a "keys-out\t''
-host-seal-reboot\t''
-server-plugins\t''
-server-registration\t''"
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l accept -d 'Continue although this check finds a risk, or cannot be made' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l work-dir -d 'Directory for the servers and the run\'s files' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l bao -d 'The `bao` program' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l from -d 'First step to run, if those before it are done' -r
@@ -1036,6 +1010,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l s3 -d 'Let the 
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l s3-host -d 'Host of that store, for example s3.eu-west-1.amazonaws.com' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l s3-secret -d 'Secret with its `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, and `ca.crt` if it has a private CA' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l fetch -d 'Copy the newest scheduled snapshot from its PVC, or the newest of a day such as 20270131' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l accept -d 'Pass although this check warns, or could not be made' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l platform -d 'Platform of the server' -r -f -a "kubernetes\t'A release on a Kubernetes cluster'
 host\t'The server of this machine: a systemd unit or a container'
 local\t'`bao` processes of a rehearsal on this machine'"
@@ -1064,6 +1039,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l keys-fd -d 'Fil
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l repo -d 'Checkout of the Git repository that gets the schedule, on a new branch' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l dry-run -d 'Print what would change, and change nothing'
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -s y -l yes -d 'Set up or remove the schedule without a question'
+complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l skip-entries -d 'Pass without the keys that decrypt the entries'
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l force-conflicts -d 'With --driver manifests: take over fields that other managers own, such as kubectl'
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -l json -d 'Print one JSON object per line instead of text'
@@ -1072,7 +1048,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -s v -l verbose -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand backup" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -s h -l help -d 'Print help'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "inspect" -d 'Verify a snapshot and show what it contains'
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "verify" -d 'Verify checksums, sizes, order and end of a snapshot'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "verify" -d 'Verify the checksums of a snapshot, and that each entry decrypts'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "convert" -d 'Convert the data directory of a sealed or stopped server to a snapshot'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "diff" -d 'Compare two snapshots or data directories by entry, or with keys by KV secret'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "list" -d 'List KV mounts, secrets or versions in a snapshot or data directory, without a server'
@@ -1080,6 +1056,13 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_s
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and not __fish_seen_subcommand_from inspect verify convert diff list get help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from inspect" -l json -d 'Print one JSON object'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from inspect" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from verify" -l accept -d 'Pass although this check warns, or could not be made' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from verify" -l keys-file -d 'File or pipe with the unseal keys, or - for standard input' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from verify" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from verify" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from verify" -l seal-key-file -d 'File or pipe with the key of a `static` seal' -r -F
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from verify" -l skip-entries -d 'Pass without the keys that decrypt the entries'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from verify" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from verify" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from convert" -l out -d 'The snapshot to write. It appears when it is complete' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from convert" -l graft -d 'Snapshot to take `core/raft/tls` from' -r -F
@@ -1123,7 +1106,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -l json -d 'The same as --format json'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from get" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "inspect" -d 'Verify a snapshot and show what it contains'
-complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "verify" -d 'Verify checksums, sizes, order and end of a snapshot'
+complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "verify" -d 'Verify the checksums of a snapshot, and that each entry decrypts'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "convert" -d 'Convert the data directory of a sealed or stopped server to a snapshot'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "diff" -d 'Compare two snapshots or data directories by entry, or with keys by KV secret'
 complete -c baoctl -n "__fish_baoctl_using_subcommand snapshot; and __fish_seen_subcommand_from help" -f -a "list" -d 'List KV mounts, secrets or versions in a snapshot or data directory, without a server'
@@ -1224,7 +1207,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "install" -d 'Copy this program into a directory'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and not __fish_seen_subcommand_from check watch migrate-raft migrate-vault join restore reseed status attach resume rollback history report land cleanup scale migrate-seal rotate-keys upgrade restart repair rehearse backup snapshot runbook docs man completions install help" -f -a "help" -d 'Print this message or the help of the given subcommand(s)'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "inspect" -d 'Verify a snapshot and show what it contains'
-complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "verify" -d 'Verify checksums, sizes, order and end of a snapshot'
+complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "verify" -d 'Verify the checksums of a snapshot, and that each entry decrypts'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "convert" -d 'Convert the data directory of a sealed or stopped server to a snapshot'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "diff" -d 'Compare two snapshots or data directories by entry, or with keys by KV secret'
 complete -c baoctl -n "__fish_baoctl_using_subcommand help; and __fish_seen_subcommand_from snapshot" -f -a "list" -d 'List KV mounts, secrets or versions in a snapshot or data directory, without a server'
