@@ -94,6 +94,9 @@ class Beside:
                 raise Violation("way-on", f"no printed command leads on: {error}")
             tried.append(offers[0])
             before, output = output, self.type(offers[0])
+            if "make this change" in output.text and "make this change" not in before.text:
+                # The operator has made that change, so the same command may lead on.
+                tried.pop()
             if output.code != 0 and not [it for it in list_offers(output) if it not in tried]:
                 # The operator returns to the `or:` of the command before.
                 output = before

@@ -150,7 +150,7 @@ fn full_such_a_pebbledb_store_is_refused_before_and_after_a_restart() {
 
 #[test]
 fn scratch_node_that_dies_is_reported_at_once_with_its_log() {
-    // It crashes as Go does, a moment after its unseal has begun.
+    // It crashes as Go does, a moment after its unseal has started.
     let script = r#"case "$*" in *scratch*)
         log=$(readlink /proc/$$/fd/2)
         (until grep -q 'unsealed' "$log"; do kill -0 $$ || exit; sleep 0.02; done
