@@ -36,7 +36,7 @@ pub(super) fn find_is_served(
     Some(has_server && !fails && !closed.as_ref().is_ok_and(|it| !it.is_empty()))
 }
 
-/// Returns whether a cluster serves that a run has begun to mend; `None` for other runs, and if nothing tells.
+/// Returns whether a cluster serves that a run has started to mend; `None` for other runs, and if nothing tells.
 pub(super) async fn survey_service(plan: &ExecutionPlan, ctx: &Context) -> Option<bool> {
     if find_service(plan, &ctx.state) != Service::AnyMember || !has_changed(plan, &ctx.state) {
         return None;
@@ -50,7 +50,7 @@ pub(super) async fn survey_service(plan: &ExecutionPlan, ctx: &Context) -> Optio
     situation.is_served().filter(|_| !may_lead_elsewhere)
 }
 
-/// True if a run has begun to change servers or data.
+/// True if a run has started to change servers or data.
 fn has_changed(plan: &ExecutionPlan, state: &State) -> bool {
     plan.list_with_last_hooks().any(|it: &StepAction| {
         let is_copy = it.details.undo == UndoRole::Leftover || it.kind == "back-up-volume";

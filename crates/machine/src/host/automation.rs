@@ -29,7 +29,7 @@ pub(super) fn inspect(installation: &Installation) -> Result<Vec<Finding>> {
     let (name, mut found) = (&installation.name, Vec::new());
     let mut findings = Vec::new();
     match &installation.runner {
-        Runner::Offline(_) => return super::offline::inspect(installation),
+        Runner::Offline(_) => return super::offline_checks::inspect(installation),
         Runner::Unit(unit) => {
             findings.push(check_unit(installation, unit)?);
             found.extend(unit.command_after_start()?);

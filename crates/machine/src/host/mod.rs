@@ -11,6 +11,7 @@ mod names;
 mod new_image;
 mod next_start;
 mod offline;
+mod offline_checks;
 mod offline_server;
 mod platform;
 mod process;

@@ -2,7 +2,6 @@
 //!
 //! baoctl runs where the data is, usually in a container of the server's own image.
 
-mod inspect;
 mod switch;
 mod volume;
 
@@ -11,7 +10,6 @@ use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-pub(super) use self::inspect::inspect;
 use super::configuration::Configuration;
 use super::installation::{Installation, Runner};
 use super::offline_server::{NAME, OfflineServer};

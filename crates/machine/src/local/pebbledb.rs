@@ -142,7 +142,7 @@ pub(super) async fn hash_unused_store(
     let hashed = hashed.await;
     files::remove_directory(&work)?;
     if is_new {
-        // It stays if another command has begun to use it.
+        // It stays if another command has started to use it.
         let _ = fs::remove_dir(work_dir);
     }
     hashed

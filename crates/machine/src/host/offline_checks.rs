@@ -3,14 +3,14 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::host::configuration::Configuration;
-use crate::host::container::is_generated;
-use crate::host::installation::Installation;
+use super::configuration::Configuration;
+use super::container::is_generated;
+use super::installation::Installation;
 use crate::local::{fence, names};
 use baoctl_core::model::Finding;
 use baoctl_platform::Result;
 
-pub(in crate::host) fn inspect(installation: &Installation) -> Result<Vec<Finding>> {
+pub(super) fn inspect(installation: &Installation) -> Result<Vec<Finding>> {
     let config = Configuration::read(installation)?;
     let data = installation.locate_data(&config.parsed.path)?;
     let mounts = fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
