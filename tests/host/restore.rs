@@ -46,6 +46,9 @@ fn new_unit_gets_the_scheduled_snapshot_of_a_lost_one() {
     );
     assert_serves(host, "raft");
     assert_eq!(host.shell("find /opt/openbao/data ! -user openbao"), "");
+    // The timer has lost its script with the machine.
+    baoctl(host, "check", 5, &["has never saved a snapshot"]);
+    baoctl(host, "backup --schedule --yes", 0, &[]);
     baoctl(host, "check", 0, &["clients are served"]);
     crate::assert_commands_ran();
 }

@@ -77,7 +77,8 @@ fn check_timer(server: &str, schedule: &str) -> (Finding, Option<PathBuf>) {
         time.map(|it| find_next_elapse(&unit, it).unwrap_or(it + SignedDuration::from_hours(24)));
     let mut finding = judge_job(&timer, time, due, format!("`journalctl -u {unit}`"));
     if finding.status == CheckStatus::Fail {
-        return (finding, None);
+        let hint = format!("{} says why; `{schedule}` sets it up again", finding.hint);
+        return (finding.with_hint(hint), None);
     }
     let again = format!("save a new one: `systemctl restart {unit}`");
     let result = systemctl(&["show", "--property=Result", &format!("{unit}.service")]);
