@@ -179,6 +179,7 @@ fn give(name: &str, arg: &Arg) -> Option<(String, ArgMatches)> {
         "--overwrite",
         "--approve=a",
         "--out=o",
+        "--runbook=r",
         "--schedule=daily --repo=r",
         s3,
     ];
