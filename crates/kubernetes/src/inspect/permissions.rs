@@ -252,11 +252,13 @@ mod tests {
                 ));
             }
         }
-        // Without the first, the check of the nodes is a warning. The others are for releases that
+        // Without the first, the check of the nodes cannot be made. The others are for releases that
         // Flux or Argo CD manages, for backups, and for clients.
         for (role, group, resource, verbs) in [
             ("ClusterRole", "", "nodes", "list"),
             ("ClusterRole", "", "namespaces", "get"),
+            ("ClusterRole", "helm.cattle.io", "helmcharts", "list"),
+            ("ClusterRole", "helm.cattle.io", "helmchartconfigs", "list"),
             ("ClusterRole", CILIUM_GROUP, "ciliumnetworkpolicies", "list"),
             (
                 "ClusterRole",
