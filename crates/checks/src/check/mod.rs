@@ -59,7 +59,6 @@ pub use overwrite::check_replacement;
 pub use repository::{
     compare_unseal_key, list_key_writers, plan_repository, read_live, wanted_release, wanted_update,
 };
-pub use risks::RISKS;
 pub use snapshot::find_existing_data;
 pub use snapshot_contents::DECRYPTS;
 pub use snapshot_file::SnapshotFile;
@@ -254,5 +253,9 @@ pub fn is_for_consent(finding: &Finding) -> bool {
         DECRYPTS,
         snapshot_token::SNAPSHOT_TOKEN,
     ];
-    finding.is_hazard() || harms.iter().chain(&RISKS).any(|it| *it == finding.id)
+    finding.is_hazard()
+        || harms
+            .iter()
+            .chain(&risks::RISKS)
+            .any(|it| *it == finding.id)
 }

@@ -8,8 +8,8 @@ use crate::context::Context;
 pub(super) const KEYS_OUT: &str = "keys-out";
 pub(super) const PLUGINS: &str = "server-plugins";
 
-/// The values of `--accept`.
-pub const RISKS: [&str; 7] = [
+/// The checks whose warning is a failure without `--accept`.
+pub(super) const RISKS: [&str; 7] = [
     KEYS_OUT,
     "host-seal-reboot",
     "host-anonymous-volume",
