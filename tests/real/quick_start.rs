@@ -25,7 +25,7 @@ const RESULTS: [&str; 6] = [
     "stopped after step `test-keys`",
     "0 missing, 0 unexplained",
     "3 of 3 voters healthy, and 1 may fail",
-    "the cluster is healthy: 25 checks passed, 3 warnings",
+    "the cluster is healthy: 26 checks passed, 3 warnings",
     "clients are served by openbao-0, from file storage",
 ];
 

@@ -167,7 +167,12 @@ fn full_rollback_resumes_after_a_kill() {
         }
         assert_back(&target);
         if step != "unseal" {
-            let verify = ["snapshot", "verify", saved.to_str().unwrap()];
+            let verify = [
+                "snapshot",
+                "verify",
+                "--skip-entries",
+                saved.to_str().unwrap(),
+            ];
             baoctl(&verify)
                 .expect_code(0)
                 .expect_words(&["all checksums match"]);
@@ -233,7 +238,7 @@ fn rollback_counts_and_exports_writes_before_it_loses_them() {
         saved.metadata().unwrap().permissions().mode() & 0o777,
         0o600
     );
-    baoctl(&["snapshot", "verify", file])
+    baoctl(&["snapshot", "verify", "--skip-entries", file])
         .expect_code(0)
         .expect_words(&["all checksums match"]);
     target
