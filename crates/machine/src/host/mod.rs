@@ -21,6 +21,7 @@ mod repairs;
 mod settings;
 mod standbys;
 mod start;
+mod start_inputs;
 mod stopped;
 mod supervisor;
 mod text_files;

@@ -42,7 +42,7 @@ pub(super) fn has_match(pattern: &str, text: &str) -> bool {
 }
 
 /// Returns a command, the files that it names and those that they name, without comments.
-pub(super) fn read_named(command: &str, read: impl Fn(&Path) -> String) -> Texts {
+pub(in crate::host) fn read_named(command: &str, read: impl Fn(&Path) -> String) -> Texts {
     let mut texts: Texts = vec![("its command".into(), command.to_owned().into())];
     let mut at = 0;
     while let Some((_, text)) = texts.get(at).filter(|_| at < MAX_TEXTS).cloned() {

@@ -2,7 +2,6 @@
 
 mod changed_files;
 mod hooks;
-mod inputs;
 mod seal_files;
 
 use std::os::unix::fs::MetadataExt;
@@ -12,7 +11,7 @@ use std::process::Command;
 use serde_json::Value;
 
 pub(super) use self::changed_files::list_changed_files;
-pub(super) use self::hooks::find_hooks;
+pub(super) use self::hooks::{find_hooks, read_named};
 use super::configuration::Configuration;
 use super::installation::{Installation, Runner};
 use super::process::{RunningServer, is_bao};

@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 
 use async_trait::async_trait;
 
-use super::hooks::read_named;
-use crate::host::installation::Runner;
-use crate::host::platform::HostPlatform;
-use crate::host::process::RunningServer;
-use crate::host::program::blocking;
-use crate::host::text_files::read_short_file;
+use super::installation::Runner;
+use super::next_start::{read_named, run_as_server};
+use super::platform::HostPlatform;
+use super::process::RunningServer;
+use super::program::blocking;
+use super::text_files::read_short_file;
 use baoctl_platform::Result;
 use baoctl_platform::config::hcl::Object;
 use baoctl_platform::start_inputs::{
@@ -18,7 +18,7 @@ use baoctl_platform::start_inputs::{
 
 impl HostPlatform {
     /// Returns the directory of the running server's store, if its configuration names another one.
-    pub(in crate::host) async fn locate_other_store(&self, member: &str) -> Option<PathBuf> {
+    pub(super) async fn locate_other_store(&self, member: &str) -> Option<PathBuf> {
         match self.locate_store(member).await.ok()?.open {
             OpenStore::Elsewhere(directory) => self.installation.locate_data(&directory?).ok(),
             OpenStore::Configured | OpenStore::Removed => None,
@@ -31,7 +31,7 @@ impl StartInputs for HostPlatform {
     async fn run_as_server(&self, _: &str, script: &str, paths: &[String]) -> Result<String> {
         let (script, paths) = (script.to_owned(), paths.to_vec());
         let installation = self.installation.clone();
-        blocking(move || super::run_as_server(&installation, &script, &paths)).await
+        blocking(move || run_as_server(&installation, &script, &paths)).await
     }
 
     async fn read_next_config(&self, _: &str) -> Result<Object> {
