@@ -16,7 +16,14 @@ const LIMIT: Duration = Duration::from_mins(10);
 /// The tests have only patches of OpenBao whose standbys answer `sys/rekey` without a token.
 pub const ACCEPT_REKEY: &str = "--accept=raft-open-rekey";
 /// The commands that need it for several members.
-pub const WITH_STANDBYS: [&str; 5] = ["check", "migrate-raft", "migrate-vault", "reseed", "scale"];
+pub const WITH_STANDBYS: [&str; 6] = [
+    "check",
+    "migrate-raft",
+    "migrate-vault",
+    "reseed",
+    "restore",
+    "scale",
+];
 
 /// Returns the program under test: the one of this build, unless `BAOCTL_BINARY` names another.
 pub fn program() -> std::ffi::OsString {

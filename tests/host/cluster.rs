@@ -124,11 +124,10 @@ impl Machines {
         };
         let makes_cluster = ["check", "migrate-raft", "restore"].contains(&words[0]);
         let has_flag = self.has_standby_reads && makes_cluster && !words.contains(&"--overwrite");
-        let has_standbys = ["check", "migrate-raft"].contains(&words[0]);
         let words = [
             &["env", &path, &state, BAOCTL],
             words,
-            &[ACCEPT_REKEY][..has_standbys.into()],
+            &[ACCEPT_REKEY][..makes_cluster.into()],
             &["--standby-reads"][..has_flag.into()],
             &[&hosts, "--unit=openbao"],
             answers,
@@ -227,6 +226,15 @@ fn three_machines_become_one_cluster_and_return_byte_for_byte() {
         assert_ends(&command, 5, &[words, "--accept raft-open-rekey"]);
     };
     assert_needs_flag("migrate-raft", "a standby of OpenBao 2.6.2");
+    // The first machine knows that others will join, and each has its own address.
+    let oidc = |verb: &str, words: &str| {
+        let call = format!("bao {verb} -address=https://127.0.0.1:8200 identity/oidc/{words}");
+        machines.machines[0].shell(&format!("{LOG_IN}\n{call}"));
+    };
+    oidc("write", "role/app key=default");
+    let refusal = ["server-issuer", "each election changes that"];
+    assert_ends(&machines.command(&["migrate-raft"]), 5, &refusal);
+    oidc("delete", "role/app");
     machines.machines[0].shell(&format!(
         "{LOG_IN}\nhead -c 900000 /dev/urandom | base64 | bao write -address=https://127.0.0.1:8200 cubbyhole/large value=-"
     ));

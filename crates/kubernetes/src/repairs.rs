@@ -32,10 +32,6 @@ impl Repairs for KubernetesPlatform {
         Ok(files)
     }
 
-    async fn save_live_entries(&self, member: &str, to: &Path, meter: &dyn Meter) -> Result<()> {
-        Box::pin(self.copy_live_entries(member, to, meter)).await
-    }
-
     async fn measure_raft_files(&self, member: &str) -> Result<u64> {
         Box::pin(self.read_raft_length(member)).await
     }

@@ -7,7 +7,6 @@ use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
 use super::Result;
-use super::live_store::{LocalStore, save_entries};
 use baoctl_core::journal::Armed;
 use baoctl_core::model::{Meter, SilentMeter};
 
@@ -103,11 +102,6 @@ pub trait Repairs: Send + Sync {
     ) -> Result<RaftFiles> {
         let files = self.locate_raft_files(member);
         files.ok_or_else(|| super::refused!("cannot find the data directory of {member}"))
-    }
-    /// Saves the entries of a running member, however busy it is: see [`save_entries`].
-    async fn save_live_entries(&self, member: &str, to: &Path, meter: &dyn Meter) -> Result<()> {
-        let files = self.fetch_raft_files(member, to, meter).await?;
-        save_entries(&LocalStore(files.store.clone()), to, meter).await
     }
     /// Returns the length of the store and the log of a running member, in bytes.
     async fn measure_raft_files(&self, member: &str) -> Result<u64> {

@@ -76,6 +76,8 @@ pub trait Standbys: Send + Sync {
     ///
     /// Fails if the member writes during each copy: such a copy may mix several states.
     async fn save_running_store(&self, member: &str, to: &Path, meter: &dyn Meter) -> Result<()>;
+    /// Saves its entries however busy it is: see [`save_entries`](crate::live_store::save_entries).
+    async fn save_live_entries(&self, member: &str, to: &Path, meter: &dyn Meter) -> Result<()>;
 }
 
 /// True if the release has `disable_standby_reads`.

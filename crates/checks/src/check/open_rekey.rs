@@ -35,7 +35,7 @@ async fn is_open_by_choice(node: &dyn Node) -> bool {
         && node.list_open_endpoints().await.is_ok_and(is_open)
 }
 
-/// Refuses a run that makes such standbys. It only warns while clients are down.
+/// Refuses a run that makes such standbys.
 pub(super) async fn check_new_members(
     ctx: &Context,
     source: Option<&Source>,
@@ -49,42 +49,31 @@ pub(super) async fn check_new_members(
         CheckGroup::Snapshot,
         CheckGroup::NewMembers,
     ];
-    let adds = joins || ctx.replicas > 1 && fills_release.iter().any(|it| ctx.checks.contains(it));
+    let adds =
+        joins || ctx.gets_standbys() && fills_release.iter().any(|it| ctx.checks.contains(it));
     if !adds || ConsistentReads::of(platform).is_none() {
         return Ok(());
     }
-    let version = platform.release().await?.version;
+    let version = match source.and_then(|it| it.downgrade.clone()) {
+        Some(older) => older,
+        None => platform.release().await?.version,
+    };
     if !is_affected(platform, &version) {
         return Ok(());
     }
-    let (is_served, is_chosen) = if joins {
-        let cluster = connect_cluster(ctx.cluster()?)?;
-        (true, is_open_by_choice(&cluster).await)
-    } else if ctx.planned_origin == DataOrigin::Snapshot {
-        (false, false)
-    } else if ctx.planned_origin.is_other_release() {
-        (true, false)
+    let is_chosen = if joins {
+        is_open_by_choice(&connect_cluster(ctx.cluster()?)?).await
+    } else if ctx.planned_origin == DataOrigin::Snapshot || ctx.planned_origin.is_other_release() {
+        false
+    } else if let Ok(Some(member)) = ctx.find_active_member().await {
+        is_open_by_choice(ctx.node(&member)?.as_ref()).await
     } else {
-        let active = ctx.find_active_member().await.ok().flatten();
-        let is_chosen = match &active {
-            Some(member) => is_open_by_choice(ctx.node(member)?.as_ref()).await,
-            None => false,
-        };
-        (
-            source.map_or(active.is_some(), |it| !it.was_down),
-            is_chosen,
-        )
+        false
     };
-    if is_chosen {
-        return Ok(());
+    if !is_chosen {
+        let hint = format!("first install {PATCHES}, or stay with one member until then; {GUIDE}");
+        findings.warn(OPEN_REKEY, describe_version(&version), hint);
     }
-    let hint = if is_served {
-        format!("first install {PATCHES}, or stay with one member until then; {GUIDE}")
-    } else {
-        findings.open_risks.retain(|it| *it != OPEN_REKEY);
-        format!("once clients are served, `baoctl upgrade --to VERSION` with {PATCHES}; {GUIDE}")
-    };
-    findings.warn(OPEN_REKEY, describe_version(&version), hint);
     Ok(())
 }
 

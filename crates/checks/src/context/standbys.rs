@@ -7,11 +7,26 @@ use secrecy::SecretString;
 use super::{Context, Result, bail};
 use baoctl_bao::Node;
 use baoctl_core::files::file_error;
-use baoctl_platform::standbys::{forwards_reads, predates_standby_reads};
+use baoctl_core::model::RemoteCaller;
+use baoctl_platform::standbys::{Standbys, forwards_reads, predates_standby_reads};
 
 const LOG_LINES: usize = 500;
 
+fn explain_read(member: &str, saved: baoctl_platform::Result<()>) -> Result<()> {
+    match saved {
+        Err(error) if !error.is_transient() => {
+            bail!("{member} gives no snapshot, and its store cannot be read: {error}")
+        }
+        saved => Ok(saved?),
+    }
+}
+
 impl Context {
+    /// True if the run makes several members, or if `--host` names machines that join after it.
+    pub(crate) fn gets_standbys(&self) -> bool {
+        self.replicas > 1 || RemoteCaller::find().is_some_and(|it| it.machines.len() > 1)
+    }
+
     /// True unless configuration, version or log say that a member answers no reads as a standby.
     pub async fn has_standby_reads(&self, member: &str) -> Result<bool> {
         if forwards_reads(self.platform.as_ref()).await? {
@@ -29,41 +44,26 @@ impl Context {
     ///
     /// The file has the form of a snapshot. Its entries may be of different moments, so it is no backup.
     pub async fn save_live_entries(&self, member: &str, to: &Path) -> Result<()> {
-        let Some(repairs) = self.platform.repairs() else {
-            return self.save_running_store(member, to).await;
-        };
-        self.meter.waiting(&format!("the store of {member}"));
-        match repairs
-            .save_live_entries(member, to, self.meter.as_ref())
-            .await
-        {
-            Err(error) if !error.is_transient() => {
-                bail!("cannot read the store of {member}: {error}")
-            }
-            saved => Ok(saved?),
-        }
+        let saved = self
+            .start_reading(member)?
+            .save_live_entries(member, to, self.meter.as_ref());
+        explain_read(member, saved.await)
     }
 
     /// Saves one state of a running member's store as a snapshot without sealed checksums.
     pub async fn save_running_store(&self, member: &str, to: &Path) -> Result<()> {
-        self.copy_store(member, to, "as a standby").await
+        let saved = self
+            .start_reading(member)?
+            .save_running_store(member, to, self.meter.as_ref());
+        explain_read(member, saved.await)
     }
 
-    async fn copy_store(&self, member: &str, to: &Path, cause: &str) -> Result<()> {
-        let why = format!("{member} gives no snapshot {cause}");
+    fn start_reading(&self, member: &str) -> Result<&dyn Standbys> {
         let Some(standbys) = self.platform.standbys() else {
-            bail!("{why}");
+            bail!("{member} gives no snapshot");
         };
         self.meter.waiting(&format!("the store of {member}"));
-        match standbys
-            .save_running_store(member, to, self.meter.as_ref())
-            .await
-        {
-            Err(error) if !error.is_transient() => {
-                bail!("{why}, and the copy of its store failed: {error}")
-            }
-            saved => Ok(saved?),
-        }
+        Ok(standbys)
     }
 
     /// Saves the data of an unsealed member. Without a token that it takes, that is a copy of its store.
@@ -79,7 +79,7 @@ impl Context {
                 saved => return Ok(saved.map(drop)?),
             }
         }
-        self.copy_store(member, to, "without a token").await
+        self.save_running_store(member, to).await
     }
 
     /// Saves a snapshot of the cluster, and returns its length.

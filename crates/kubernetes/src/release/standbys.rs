@@ -48,6 +48,10 @@ impl Standbys for KubernetesPlatform {
     async fn save_running_store(&self, member: &str, to: &Path, meter: &dyn Meter) -> Result<()> {
         self.copy_running_store(member, to, meter).await
     }
+
+    async fn save_live_entries(&self, member: &str, to: &Path, meter: &dyn Meter) -> Result<()> {
+        Box::pin(self.copy_live_entries(member, to, meter)).await
+    }
 }
 
 /// True if a container's command gives the server a directory, or several files.

@@ -7,12 +7,12 @@ use async_trait::async_trait;
 
 use super::configuration::Configuration;
 use super::platform::HostPlatform;
-use crate::local::Machine;
 use crate::local::standbys::save_running_store;
 use baoctl_core::model::{Meter, StorageKind};
 use baoctl_platform::config::{DISABLE_STANDBY_READS, disable_standby_reads};
+use baoctl_platform::live_store::{LocalStore, save_entries};
 use baoctl_platform::standbys::{ConsistentReads, STANDBY_READS, Standbys};
-use baoctl_platform::{RaftSwitch, Result, ensure};
+use baoctl_platform::{RaftSwitch, Repairs, Result, ensure};
 
 impl HostPlatform {
     /// Returns the text of the file on Raft, with the reads that the run wants.
@@ -51,7 +51,19 @@ impl Standbys for HostPlatform {
         !matches!(&installation.setup.process.config()[..], [only] if is_file(only))
     }
 
-    async fn save_running_store(&self, member: &str, to: &Path, _: &dyn Meter) -> Result<()> {
-        save_running_store(&self.files(member)?, to).await
+    async fn save_running_store(&self, member: &str, to: &Path, meter: &dyn Meter) -> Result<()> {
+        save_running_store(
+            self.fetch_raft_files(member, to, meter)
+                .await?
+                .store
+                .clone(),
+            to,
+        )
+        .await
+    }
+
+    async fn save_live_entries(&self, member: &str, to: &Path, meter: &dyn Meter) -> Result<()> {
+        let files = self.fetch_raft_files(member, to, meter).await?;
+        save_entries(&LocalStore(files.store.clone()), to, meter).await
     }
 }

@@ -131,7 +131,7 @@ impl Planner<'_> {
         Ok([words, self.list_address(member)?].concat())
     }
 
-    /// True if the joins complete a restore, or a command that had accepted their open standbys.
+    /// True if the joins resume a restore, whose checks have passed, or a command that had accepted their open standbys.
     fn inherits_open_rekey(&self) -> Flow<bool> {
         let has_accepted = |run: &Run| {
             let accepted = run.arguments.get("accept");
@@ -139,11 +139,8 @@ impl Planner<'_> {
         };
         let all = self.list_all()?;
         let mut runs = all.iter().filter_map(|it| it.1.run_in_force());
-        Ok(match self.request.verb {
-            Verb::Restore => true,
-            Verb::Resume => runs.any(|it| it.command == RESTORE || has_accepted(it)),
-            _ => false,
-        })
+        let is_resumed = self.request.verb == Verb::Resume;
+        Ok(is_resumed && runs.any(|it| it.command == RESTORE || has_accepted(it)))
     }
 
     /// Refuses a machine that cannot become a member.

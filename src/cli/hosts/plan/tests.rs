@@ -291,8 +291,7 @@ fn all_machines_are_tried_before_one_is_changed() {
 
 #[test]
 fn restore_is_for_the_first_machine_and_the_others_join_it() {
-    let join = "join --accept=raft-open-rekey https://a";
-    let joins = &format!("b {join}; c {join}");
+    let joins = "b join https://a; c join https://a";
     for (line, first, expected) in [
         ("restore FILE", "new", format!("a restore FILE; {joins}")),
         (

@@ -67,7 +67,7 @@ pub(in crate::check) async fn check_move(
         ApiAddress::Shared(_) => None,
         ApiAddress::Missing => Some("the server has none, and Raft needs one"),
         ApiAddress::OfPod => Some(PER_POD),
-        _ if ctx.replicas > 1 => Some(PER_LEADER),
+        _ if ctx.gets_standbys() => Some(PER_LEADER),
         _ if is_switched => {
             Some("the configuration for Raft may have another one than the server had")
         }
