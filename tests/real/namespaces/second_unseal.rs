@@ -105,6 +105,15 @@ fn full_no_command_vouches_for_a_cluster_whose_next_unseal_panics_and_the_cure_w
         let output = target.run(command);
         assert_ne!(output.expect_words(&PANICS).code, 0, "{command:?}");
     }
+    // A restart would cure the deadlock, and end the server for good.
+    call(
+        &target,
+        "POST",
+        "secret/data/busy",
+        &json!({"data": {"v": 1}}),
+    );
+    crate::rolling::served::deadlock_transactions(&target);
+    assert_ne!(target.run(&repair).expect_words(&PANICS).code, 0);
     assert_eq!(target.pid(FIRST), pid);
 
     restart(&target);

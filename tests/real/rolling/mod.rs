@@ -16,7 +16,7 @@ mod repair;
 mod restart;
 mod seal;
 mod sequences;
-mod served;
+pub mod served;
 mod upgrade;
 mod without_token;
 

@@ -100,7 +100,7 @@ fn status_without_a_token_says_that_no_request_was_tried() {
 }
 
 /// Lets 150 clients read a secret of KV v2 while one writes it, until the server hangs.
-fn deadlock_transactions(target: &TestTarget) {
+pub fn deadlock_transactions(target: &TestTarget) {
     let (address, token) = (
         &target.platform().status().unwrap()[0].address,
         target.token(),

@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use tokio::time::timeout;
 
 use crate::action::prelude::*;
+use crate::action::support::opening::read_file;
 use crate::action::support::rolling::open_server;
 use baoctl_bao::SealStatus;
+use baoctl_core::files::remove_file;
 use baoctl_core::model::parse_version;
 
 /// Time for a member to start and be unsealed.
@@ -90,9 +92,22 @@ pub(super) async fn lock_old_data(ctx: &Context, armed: &Armed) -> Result<()> {
     Ok(())
 }
 
+/// Refuses to restart an unsealed member whose next unseal would panic. A store that cannot be read shows nothing.
+async fn ensure_survives_unseal(ctx: &Context, member: &str) -> Result<()> {
+    let path = ctx.file(CLUSTER_SNAPSHOT);
+    let is_unsealed = ctx.reports(member, |it| !it.sealed).await.unwrap_or(false);
+    if ctx.is_overwrite() || !is_unsealed || ctx.save_live_entries(member, &path).await.is_err() {
+        return Ok(());
+    }
+    let file = read_file(ctx, path.clone()).await;
+    remove_file(&path)?;
+    file.map_or(Ok(()), |it| it.require_no_panic())
+}
+
 /// Restarts a member, and leaves it sealed. An orderly shutdown may wait for ever.
 pub(super) async fn restart(ctx: &Context, member: &str, why: &str, armed: &Armed) -> Result<()> {
     ctx.ensure_keeps_store(member).await?;
+    ensure_survives_unseal(ctx, member).await?;
     ctx.note(Level::Info, format!("{why}: restarting it"));
     if !ctx.platform.force_restart(member, armed).await? {
         ctx.platform.restart_server(member, armed).await?;
