@@ -69,7 +69,7 @@ pub(super) fn move_file(
 }
 
 impl RunSession {
-    /// Refuses a new run that would do without one of the operator's hooks.
+    /// Refuses a run that would do without one of the operator's hooks.
     pub(crate) fn check_hooks(runbook: &Loaded, target: &OpenTarget) -> Result<()> {
         let dropped = runbook.list_dropped_hooks(target.platform.is_offline());
         if dropped.is_empty() {
@@ -122,12 +122,18 @@ pub fn load_for_resume(
         _ => return load_recorded(recorded),
     };
     let now = match Loaded::reload(file, recorded) {
-        Ok(now) if now.sha256 == recorded.sha256 => return Ok(now),
         Ok(now) => now,
         // A deleted file is no edit: the journal has the text.
         Err(runbook::Error::Read { .. }) => return load_recorded(recorded),
         Err(error) => return Exit::Preflight.refuse(error, "baoctl runbook validate FILE"),
     };
+    // A hook without a place changes no text. Once clients wait, it is too late for an approval.
+    if state.outage_started_at().is_none() {
+        RunSession::check_hooks(&now, target)?;
+    }
+    if now.sha256 == recorded.sha256 {
+        return Ok(now);
+    }
     let contradictions = now.runbook.contradictions(state);
     if accept_changed && contradictions.is_empty() {
         return Ok(now);

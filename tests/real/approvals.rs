@@ -52,6 +52,26 @@ fn route_that_lacks_the_step_of_a_hook_is_refused() {
 }
 
 #[test]
+fn approval_that_is_added_to_an_open_run_without_its_step_refuses_the_resume() {
+    let target = TestTarget::with_source(&["--entries=50"]);
+    let with_pause = |step: &str| {
+        let first = "run: [command: {title: tell, run: ['true'], impact: read}]";
+        write_hooks(&target, &format!("{DIRECT}before: {{{first}, {step}}}"))
+    };
+    let hooks = with_pause("");
+    target
+        .run(&migrate(&[&hooks, "--until=backup"]))
+        .expect_code(0);
+    with_pause(&format!("restore: {PAUSE}"));
+    let refused = target.run(&RESUME);
+    refused
+        .expect_code(2)
+        .expect_words(&["has no step `restore`"]);
+    with_pause("");
+    target.run(&RESUME).expect_code(0);
+}
+
+#[test]
 fn hooks_of_the_outage_are_refused_with_config() {
     let target = TestTarget::with_source(&["--entries=50"]);
     wait(target.platform().kill_all()).unwrap();

@@ -134,7 +134,8 @@ impl Loaded {
             // Another version of baoctl may spell the same hooks differently.
             let (now, before) = (now?, Self::recorded(recorded)?);
             if now.runbook == before.runbook {
-                return Ok(before);
+                let dropped = now.dropped;
+                return Ok(Self { dropped, ..before });
             }
             return Error::check(&now.warnings).map(|()| now);
         }
