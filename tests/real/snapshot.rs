@@ -236,6 +236,14 @@ fn assert_refused_before_a_server_starts(cluster: &Cluster) {
         &[],
         &["snapshot-sealed-sums", "has no SHA256SUMS.sealed"],
     );
+    let verify = |file: &Path| {
+        let [file, keys] = [file, &cluster.keys].map(|it| it.to_str().unwrap());
+        crate::target::baoctl(&["snapshot", "verify", file, "--keys-file", keys])
+    };
+    verify(good).expect_code(0);
+    verify(&bad)
+        .expect_code(1)
+        .expect_words(&["has no SHA256SUMS.sealed"]);
 
     // Its sums are right, but differ from the sealed ones.
     write_without(good, &bad, "sys/policy/default");
@@ -245,6 +253,9 @@ fn assert_refused_before_a_server_starts(cluster: &Cluster) {
         &[],
         &["SHA256SUMS.sealed does not match the checksums"],
     );
+    verify(&bad)
+        .expect_code(1)
+        .expect_words(&["does not match the checksums"]);
 
     let other = target.path("other-keys.json");
     let share = |number: u8| base64_simd::STANDARD.encode_to_string([number; 33]);

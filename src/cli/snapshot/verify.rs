@@ -7,10 +7,9 @@ use super::open_snapshot;
 use crate::cli::accept::AcceptArgs;
 use crate::session::{CommandError, Exit, Result};
 use crate::ui::{self, Progress};
-use baoctl_checks::check::{DECRYPTS, SnapshotFile};
+use baoctl_checks::check::{DECRYPTS, SealedSums, SnapshotFile};
 use baoctl_checks::context::describe_damage;
 use baoctl_core::model::{Finding, SilentMeter, Verdict, quote, spawn_blocking};
-use baoctl_storage::barrier::Barrier;
 use baoctl_storage::barrier::contents::SnapshotContents;
 use baoctl_storage::barrier::offline::OfflineError;
 
@@ -65,14 +64,22 @@ async fn decrypt_entries(args: &Args, path: PathBuf) -> Result<Option<Finding>> 
         return Ok(Some(Finding::unchecked(DECRYPTS, why)));
     }
     let (keys, doubt) = args.keys.read(&args.file, kind, threshold).await?;
-    let [stored, keyring] = file.list_key_entries();
-    let barrier = Barrier::open(&keys, threshold as usize, &stored, &keyring).map_err(|error| {
+    let opened = file.open_with(&keys, threshold as usize).map_err(|error| {
         let error = OfflineError::from(error);
         let wrong_keys = OpeningArgs::explain_wrong_keys(&args.file, &error, &doubt);
         wrong_keys.unwrap_or_else(|| describe_failure(&args.file, &error.to_string()))
     })?;
+    // A copy of a store has none.
+    if let SealedSums::Wrong(why) = &opened.sums
+        && !file.is_of_store
+    {
+        let why =
+            format!("{why}, so its entries may have been changed, and `baoctl restore` refuses it");
+        return refuse_damage(&args.file, &why);
+    }
     let _progress = Progress::new("decrypt each entry");
-    let found = spawn_blocking(move || SnapshotContents::read(&file.path, &barrier)).await??;
+    let found =
+        spawn_blocking(move || SnapshotContents::read(&file.path, &opened.barrier)).await??;
     if !found.damaged.is_empty() {
         return refuse_damage(&args.file, &describe_damage(&found.damaged));
     }

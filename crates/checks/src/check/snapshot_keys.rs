@@ -20,7 +20,7 @@ use baoctl_storage::barrier::{
 use baoctl_storage::shamir::{Secret, combine_shares};
 
 /// The check of a cluster's own snapshot.
-pub(crate) const KEYS_SNAPSHOT: &str = "keys-snapshot";
+pub const KEYS_SNAPSHOT: &str = "keys-snapshot";
 /// The state of a cluster whose `core/shamir-kek` is outdated, and its cure.
 pub const RETIRED_KEY: [&str; 2] = [
     "`core/shamir-kek` has the key of retired shares, and each new leader works with it: new members cannot \
@@ -98,6 +98,23 @@ impl SnapshotFile {
     /// Opens the keyring with as many different shares as the snapshot's own seal needs.
     pub fn open(&self, keys: &Keys) -> std::result::Result<OpenSnapshot, BarrierError> {
         let (barrier, key) = open_keyring(&self.entries, keys)?;
+        Ok(self.test_sums(barrier, key))
+    }
+
+    /// Opens the keyring with enough different shares, or with the key of a static seal.
+    pub fn open_with(
+        &self,
+        shares: &[Secret],
+        threshold: usize,
+    ) -> std::result::Result<OpenSnapshot, BarrierError> {
+        let barrier = Barrier::open(shares, threshold, self.stored_keys(), self.entry(KEYRING))?;
+        Ok(self.test_sums(
+            barrier,
+            combine_shares(&shares[..threshold]).unwrap_or_default(),
+        ))
+    }
+
+    fn test_sums(&self, barrier: Barrier, key: Secret) -> OpenSnapshot {
         let stored = barrier.decrypt_entry(SHAMIR_KEY, self.entry(SHAMIR_KEY));
         let retired = stored.ok().filter(|it| *it != key);
         let unseal = |key: &Secret| {
@@ -115,12 +132,12 @@ impl SnapshotFile {
             (Err(BarrierError::WrongShares(_)), _) => SealedSums::OfUnknownKey,
             (Err(error), _) => SealedSums::Wrong(error.to_string()),
         };
-        Ok(OpenSnapshot {
+        OpenSnapshot {
             barrier,
             key,
             has_retired_key: retired.is_some(),
             sums,
-        })
+        }
     }
 }
 
