@@ -1917,7 +1917,7 @@ _baoctl() {
                     return 0
                     ;;
                 --lose-writes-of)
-                    COMPREPLY=($(compgen -W "file pebbledb raft" -- "${cur}"))
+                    COMPREPLY=($(compgen -W "file pebbledb raft file-aside" -- "${cur}"))
                     return 0
                     ;;
                 --source)

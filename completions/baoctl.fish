@@ -164,9 +164,10 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-file
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-command -d 'Shell command that prints such a file, for example `sops -d keys.json`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l keys-fd -d 'File descriptor to read such a file from, for example 3 with `3< <(pass show bao)`' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l confirm-outage -d 'Answer the questions that ask you to type a name, before an outage or a loss of data' -r
-complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l lose-writes-of -d 'If a data directory and its copy by `bao operator migrate` differ' -r -f -a "file\t''
+complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l lose-writes-of -d 'If two stores on the volume differ' -r -f -a "file\t''
 pebbledb\t''
-raft\t''"
+raft\t''
+file-aside\t''"
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l source -d 'Move this release, which is on PostgreSQL, to the empty release that --release names' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l repo -d 'Checkout of the Git repository that Flux or Argo CD reads' -r -F
 complete -c baoctl -n "__fish_baoctl_using_subcommand migrate-raft" -l cluster-dir -d 'Directory or file of this Kubernetes cluster, if the repository has several, for example clusters/prod' -r -F

@@ -53,19 +53,6 @@ fn format_long_help() -> String {
     format!("{AFTER_HELP}\n\nExit codes:\n{codes}\n\nDocumentation: {docs}")
 }
 
-/// The commands with a check that `--accept` names.
-const ACCEPTING: [&str; 9] = [
-    "check",
-    "join",
-    "migrate-raft",
-    "migrate-vault",
-    "migrate-seal",
-    "reseed",
-    "rotate-keys",
-    "scale",
-    "upgrade",
-];
-
 /// True for a flag that a command shares with others and has no use for.
 fn is_useless(command: &str, flag: &str) -> bool {
     let reach = Syntax::find(command).map(|it| it.reach);
@@ -74,13 +61,13 @@ fn is_useless(command: &str, flag: &str) -> bool {
         "standby_reads" => ON_RAFT.contains(&command) && command != "upgrade",
         "lose_audit" => !["check", "migrate-raft", "migrate-vault", "restore"].contains(&command),
         "extends" => !["check", "migrate-raft", "rehearse", "restore"].contains(&command),
-        "accept" => !ACCEPTING.contains(&command),
+        "accept" => command == "rehearse",
         "host" => reach != Some(Reach::Hosts),
         "unit" | "container" => reach == Some(Reach::NoHost),
         "config" => !offline::COMMANDS.contains(&command),
         "platform" => ["join", "migrate-vault", "land"].contains(&command),
         "keys_file" | "keys_command" | "keys_fd" | "ask_keys" => {
-            ["status", "history", "report", "attach", "watch"].contains(&command)
+            ["history", "report", "attach", "watch"].contains(&command)
         }
         "max_outage" => ["join", "scale"].contains(&command),
         "no_rollback" => command == "rehearse" || is_useless(command, "max_outage"),

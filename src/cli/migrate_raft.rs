@@ -5,6 +5,7 @@ use super::run::StartArgs;
 use crate::session::{Exit, Result};
 use baoctl_actions::operation::RunKind;
 use baoctl_checks::context::RunInputs;
+use baoctl_platform::stores::offline::FILE_ASIDE;
 
 /// Move a server from file storage to a Raft cluster
 ///
@@ -51,8 +52,8 @@ pub struct Args {
     /// Continue with the run's own backup alone, although Velero or a driver with VolumeSnapshots could make another
     #[arg(long)]
     accept_single_backup: bool,
-    /// If a data directory and its copy by `bao operator migrate` differ: continue without the writes of this one, which is kept
-    #[arg(long, value_name = "STORAGE", value_parser = ["file", "pebbledb", "raft"])]
+    /// If two stores on the volume differ: continue without the writes of this one, which is kept
+    #[arg(long, value_name = "STORAGE", value_parser = ["file", "pebbledb", "raft", FILE_ASIDE])]
     #[arg(conflicts_with = "source")]
     lose_writes_of: Option<String>,
     /// Move this release, which is on PostgreSQL, to the empty release that --release names

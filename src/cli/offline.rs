@@ -16,6 +16,7 @@ use baoctl_core::model::StorageKind;
 use baoctl_machine::host::HostPlatform;
 use baoctl_platform::stores::offline::OfflineState;
 
+const CHECK: &str = "check";
 /// The commands that need no server.
 pub(super) const COMMANDS: [&str; 9] = [
     "check",
@@ -101,23 +102,15 @@ impl JudgedVolume {
 
     /// Ends a command on a volume from which the server would not serve, with the ways on.
     fn refuse<T>(&self, output: &OutputArgs, command: &str) -> Result<T> {
-        let mut next = Vec::new();
+        let (mut next, mut exit) = (Vec::new(), Exit::Preflight);
         match &self.next_start {
             NextStart::Blocked { can_give_up, .. } if !can_give_up.is_empty() => {
-                let give_up = |it: &StorageKind| {
-                    let name = it.name();
+                let give_up = |it: &&str| {
                     format!(
-                        "migrate-raft --{LOSE_WRITES_OF} {name}    # gives up the writes on {name} storage"
+                        "migrate-raft --{LOSE_WRITES_OF} {it}    # gives up the writes that only `{it}` has"
                     )
                 };
                 next.extend(can_give_up.iter().map(give_up));
-            }
-            NextStart::Blocked { .. }
-                if self.state.files.is_some() && self.state.second_files.is_some() =>
-            {
-                next.push(format!(
-                    "migrate-raft --{LOSE_WRITES_OF} raft    # moves the first, without the writes that only the second or the Raft store has"
-                ));
             }
             NextStart::Blocked { .. } => next.push(format!("{command}    # after that")),
             NextStart::InFiles { .. } => next.push("migrate-raft".to_owned()),
@@ -127,11 +120,14 @@ impl JudgedVolume {
                     show(output, Level::Warn, change);
                 }
                 next.push(format!("{command}    # after that change"));
+                if command != CHECK {
+                    exit = Exit::NeedsEdit;
+                }
             }
             NextStart::New | NextStart::OnRaft { .. } => {}
         }
         let next = Vec::from_iter(next.iter().map(String::as_str));
-        let error = self.target.error(Exit::Preflight, self.describe(), &next);
+        let error = self.target.error(exit, self.describe(), &next);
         Err(error.hint("baoctl docs containers"))
     }
 }
@@ -151,7 +147,7 @@ pub(super) async fn find_work(flags: &TargetArgs, output: &OutputArgs) -> Result
     match volume.next_start {
         NextStart::OnRaft { .. } => Ok(volume.report_no_work(output)),
         NextStart::InFiles { .. } if !volume.state.are_files_closed() => Ok(OfflineWork::Start),
-        _ => volume.refuse(output, "check"),
+        _ => volume.refuse(output, CHECK),
     }
 }
 
@@ -175,6 +171,14 @@ pub(super) async fn prepare_migration(
     }
     let writable = volume.ctx.offline_volume().filter(|_| !is_dry_run);
     let (armed, next) = (Armed::for_volume(), ["baoctl docs containers"]);
+    if let Some(writable) = writable.filter(|_| volume.ctx.gives_up_second_files()) {
+        check_unlocked(&volume.target)?;
+        let kept = writable.keep_second_files(&armed);
+        if let Some(kept) = kept.or_exit(Exit::Failed, &next)? {
+            let kept = format!("the second data directory is now {}", kept.display());
+            show(output, Level::Info, kept);
+        }
+    }
     match volume.next_start {
         NextStart::InFiles { .. } => {
             volume

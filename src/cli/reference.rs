@@ -11,7 +11,7 @@ use super::help::is_shared;
 const WIDTH: usize = 100;
 const GENERATED: &str = "<!-- `make generated` writes this page from the program. -->";
 
-const EXIT_CODES: [(&str, &str); 12] = [
+const EXIT_CODES: [(&str, &str); 13] = [
     ("0", "done; for `snapshot diff`, no difference"),
     (
         "1",
@@ -40,6 +40,10 @@ const EXIT_CODES: [(&str, &str); 12] = [
     (
         "10",
         "the run failed in the outage, and has rolled itself back",
+    ),
+    (
+        "11",
+        "with `--config`: the data is in place, but the server starts only after the printed change of its configuration",
     ),
     (
         "129, 130, 143",

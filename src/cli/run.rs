@@ -27,6 +27,7 @@ use baoctl_core::journal::State;
 use baoctl_core::model::Mode;
 use baoctl_engine::StepRange;
 use baoctl_platform::standbys::{CONSISTENT_READS, STANDBY_READS};
+use baoctl_platform::stores::offline::FILE_ASIDE;
 
 /// The commands that change a cluster on Raft as it is.
 pub(super) const ON_RAFT: [&str; 5] = [
@@ -63,8 +64,10 @@ impl StartArgs {
     }
 
     /// Starts a migration. With `--config` it continues one that is unfinished, and skips one that is done.
-    pub(super) async fn start_migration(self, kind: RunKind, own: RunInputs) -> Result<Exit> {
+    pub(super) async fn start_migration(self, kind: RunKind, mut own: RunInputs) -> Result<Exit> {
         let (output, given_up) = (&self.run.output, own.given_up_storage.clone());
+        // Those files are out of the way before the run starts.
+        own.given_up_storage.take_if(|it| it == FILE_ASIDE);
         match Box::pin(prepare_migration(
             &self.target,
             output,

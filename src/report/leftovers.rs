@@ -159,7 +159,7 @@ pub(super) fn find_commit(state: &State) -> Option<&str> {
 }
 
 /// Returns the task of a run whose source took writes that the new cluster lacks.
-pub(crate) fn find_missed_writes(state: &State) -> Option<Remark> {
+pub(super) fn find_missed_writes(state: &State) -> Option<Remark> {
     let mut summaries = state.results_of("replace-source").map(|it| &it.summary);
     summaries.find(|it| it.is_task()).cloned()
 }

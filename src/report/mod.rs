@@ -1,5 +1,6 @@
 //! The report of a run and its last event, both written from the journal.
 
+mod flaw;
 mod leftovers;
 mod log;
 mod markdown;
@@ -10,9 +11,8 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
-pub(crate) use leftovers::find_missed_writes;
+pub(crate) use flaw::judge_addresses;
 pub use leftovers::{describe_cleanup, describe_rollback};
-pub(crate) use summary::list_unverified;
 pub use summary::summarize;
 
 use baoctl_actions::runbook::{Loaded, Runbook};

@@ -3,16 +3,15 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use super::flaw::{find_flaw, list_unverified};
 use super::leftovers::list_leftovers;
 use super::report_beside;
 use baoctl_checks::context::{
     Achievement, AutoSeal, Backup, EntryComparison, ExactCopy, KeysFingerprint, LaterChanges,
-    LeaderGap, OfflineRun, RunInputs, SealedCopy, Snapshot, SyncedClients, TestedAddresses,
-    VerifiedKeys,
+    LeaderGap, OfflineRun, SealedCopy, Snapshot, SyncedClients, TestedAddresses, VerifiedKeys,
 };
 use baoctl_core::event::{StepSummary, Summary};
 use baoctl_core::journal::State;
-use baoctl_core::model::Remark;
 use baoctl_engine::{ExecutionPlan, estimate_outage, fact};
 
 /// Lists the checksums of the copies of the data, and the fingerprint of the keys.
@@ -41,17 +40,6 @@ pub(super) fn list_checksums(state: &State) -> Vec<(String, String)> {
         add("fingerprint of the keys in this run", keys.fingerprint);
     }
     sums
-}
-
-/// Lists a task for each comparison that the step `verify` has left out, unless the operator has accepted that.
-pub(crate) fn list_unverified(plan: &ExecutionPlan, state: &State) -> Vec<Remark> {
-    let accepted = RunInputs::of_run(state).accepted;
-    let lacked_token = fact::<AutoSeal>(state).is_some_and(|it| it.lacks_token)
-        && fact::<OfflineRun>(state).is_none()
-        && AutoSeal::has_left_out_members(state, |kind| plan.has(kind));
-    let task = "verify the members with a token, which the run lacked: `baoctl check`";
-    let is_open = lacked_token && accepted.iter().all(|it| it != "keys-token");
-    Vec::from_iter(is_open.then(|| Remark::task(task)))
 }
 
 /// Summarizes a run from its journal, which covers every process of it.
@@ -109,6 +97,7 @@ pub fn summarize(
         seconds: state.step_seconds(&step.id),
     };
     Summary {
+        flaw: find_flaw(plan, state).map(str::to_owned),
         entries: entries.unwrap_or_else(copied),
         parity: worst.copied().unwrap_or_default(),
         // These have served, and given a snapshot.

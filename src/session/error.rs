@@ -31,6 +31,8 @@ pub enum Exit {
     StoppedInOutage,
     /// 10: the run failed, and has rolled itself back.
     RolledBack,
+    /// 11: the data is in place, and the server starts only after the operator has changed its configuration.
+    NeedsEdit,
     /// The exit code of a run in another process.
     OfRun(u8),
     /// 128 plus the number of the signal that stopped the process.
@@ -52,6 +54,7 @@ impl Exit {
             Self::Detached => 8,
             Self::StoppedInOutage => 9,
             Self::RolledBack => 10,
+            Self::NeedsEdit => 11,
             Self::OfRun(code) => code,
             Self::Signal(number) => 128 + number,
         }

@@ -21,19 +21,15 @@ use super::{
 };
 use crate::attach::{self, FlagAnswers, Host};
 use crate::report::{
-    describe_cleanup, describe_mark, describe_rollback, find_missed_writes, list_unverified,
-    summarize, write_report,
+    describe_cleanup, describe_mark, describe_rollback, judge_addresses, summarize, write_report,
 };
 use baoctl_actions::operation::{self, Service};
 use baoctl_actions::runbook::Loaded;
-use baoctl_checks::context::Context;
-use baoctl_checks::context::{
-    Marker, Remedy, RestartFindings, RunInputs, SyncedClients, TestedAddresses,
-};
+use baoctl_checks::context::{Context, Marker, Remedy};
 use baoctl_core::event::{AutoApprove, Banner, Event, Level, Observer, Operator};
 use baoctl_core::journal::State;
-use baoctl_core::model::{Failure, Mode};
-use baoctl_engine::{Engine, Error, ExecutionPlan, RunOutcome, SharedJournal, lock_journal};
+use baoctl_core::model::{Failure, Mode, StorageKind};
+use baoctl_engine::{Engine, Error, RunOutcome, SharedJournal, lock_journal};
 
 impl RunSession {
     /// Carries out the command, shows its progress and returns the exit code.
@@ -202,23 +198,30 @@ impl RunSession {
                     }
                     _ => BTreeMap::new(),
                 };
-                let failure = self.read_state(|state| find_flaw(engine.plan, state));
-                if let Some(why) = failure {
-                    run_on_failure(engine, why, None).await;
-                }
-                let summarize = |state: &State| summarize(engine.plan, state, path, facts);
-                self.read_state(|state| show(&Event::Summary(summarize(state))));
-                if failure.is_some() {
-                    return Ok(Exit::Failed);
-                }
+                let state = self.state().unwrap_or_default();
+                let summary = summarize(engine.plan, &state, path, facts);
+                let exit = match &summary.flaw {
+                    Some(flaw) => {
+                        run_on_failure(engine, &format!("the run has ended, but {flaw}"), None)
+                            .await;
+                        Exit::Failed
+                    }
+                    None => judge_configuration(&engine.ctx, StorageKind::Raft),
+                };
+                show(&Event::Summary(summary));
+                return Ok(exit);
             }
             RunOutcome::RolledBack => {
                 let members = self.observe_service(engine).await;
                 let contradiction =
                     self.read_state(|state| contradict_journal(engine.plan, state, &members));
                 let contradiction = contradiction.or_else(|| describe_closed_files(&engine.ctx));
-                let has_failed = contradiction.is_some() || self.read_state(has_failed_address);
-                let exit = if has_failed { Exit::Failed } else { Exit::Done };
+                let exit =
+                    if contradiction.is_none() && self.read_state(judge_addresses).is_passed() {
+                        judge_configuration(&engine.ctx, StorageKind::File)
+                    } else {
+                        Exit::Failed
+                    };
                 let describe = |state: &State| describe_rollback(state, path, contradiction);
                 self.read_state(|state| show(&Event::RolledBack(describe(state))));
                 return Ok(exit);
@@ -393,28 +396,6 @@ pub fn describe_max_outage(state: &State) -> Option<String> {
     }
 }
 
-/// Says why a run that has ended is no success. Its summary has a task for that.
-fn find_flaw(plan: &ExecutionPlan, state: &State) -> Option<&'static str> {
-    let accepted = RunInputs::of_run(state).accepted;
-    let is_open = |check: &str| accepted.iter().all(|it| it != check);
-    let clients = baoctl_engine::fact::<SyncedClients>(state);
-    if baoctl_engine::fact::<RestartFindings>(state).is_some_and(|it| it.has_lost_mounts)
-        || find_missed_writes(state).is_some()
-        || has_failed_address(state)
-    {
-        Some("the run has ended, but clients lack a mount, a write or an address")
-    } else if clients.is_some_and(|it| !it.problems.is_empty()) && is_open("cluster-clients") {
-        Some("the run has ended, but some clients are less healthy than before")
-    } else {
-        let is_unverified = !list_unverified(plan, state).is_empty();
-        is_unverified.then_some("the run has ended, but could not verify its result")
-    }
-}
-
-fn has_failed_address(state: &State) -> bool {
-    baoctl_engine::fact::<TestedAddresses>(state).is_some_and(|it| it.find_failure().is_some())
-}
-
 fn notes(runbook: &Loaded) -> Vec<String> {
     let warnings = runbook.warnings.iter().map(ToString::to_string);
     let faster = operation::faster_runbook(&runbook.runbook.name).map(|name| {
@@ -432,6 +413,17 @@ fn show_marks(record: Marker, journal: SharedJournal, observer: Arc<dyn Observer
         }
         Ok(())
     })
+}
+
+/// Asks for an edit while the configuration of an offline server lacks the storage that has its data.
+fn judge_configuration(ctx: &Context, storage: StorageKind) -> Exit {
+    if !matches!(ctx.read_offline_state(), Ok(Some(it)) if it.configured != storage) {
+        return Exit::Done;
+    }
+    let name = storage.name();
+    let wait = format!("do not start the server before its configuration has `storage \"{name}\"`");
+    ctx.note(Level::Warn, wait);
+    Exit::NeedsEdit
 }
 
 /// Names the files of an offline server that another run has closed, and that a rollback has left so.

@@ -276,7 +276,7 @@ pub(super) fn format_note(level: Level, message: &str, theme: Theme) -> Vec<Line
 /// Says in one line how a finished run ended.
 pub(super) fn format_result(summary: &Summary, theme: Theme) -> Line {
     let parity = &summary.parity;
-    let (mark, role) = if parity.missing == 0 && parity.unexplained == 0 {
+    let (mark, role) = if parity.missing == 0 && parity.unexplained == 0 && summary.flaw.is_none() {
         (theme.tick(), Role::Good)
     } else {
         (theme.cross(), Role::Alarm)
@@ -294,7 +294,11 @@ pub(super) fn format_result(summary: &Summary, theme: Theme) -> Line {
         None => "no outage".to_owned(),
     };
     let entries = format_count(summary.entries);
-    let lead = Text::new(role, format!("{mark} ")).and(Role::Strong, "Done: ");
+    let flaw = summary.flaw.as_ref();
+    let word = flaw.map_or("Done: ".to_owned(), |it| {
+        format!("The run has ended, but {it}: ")
+    });
+    let lead = Text::new(role, format!("{mark} ")).and(Role::Strong, word);
     // A runbook that moves no data has no entries to count.
     let end = if summary.entries == 0 && !was_compared(summary) {
         Text::from("the run is complete")
@@ -305,7 +309,7 @@ pub(super) fn format_result(summary: &Summary, theme: Theme) -> Line {
         Some(result) => Text::new(Role::Strong, result),
         None => end.and(Role::Strong, format!(", {outage}")),
     };
-    Line::new("done", lead, end)
+    Line::new(if flaw.is_some() { "ended" } else { "done" }, lead, end)
         .after_gap()
         .at_verbosity(Verbosity::Quiet)
 }

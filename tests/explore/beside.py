@@ -12,12 +12,14 @@ from script import Step
 from terminal import READS, Output, Watcher
 from verdicts import PATIENCE, Ended, Inconclusive, Violation
 from volume import BAO, Unserved, Volume
-from volume_accidents import ACCIDENTS, choose_files, locate_old_copy
+from volume_accidents import ACCIDENTS, locate_old_copy
 from world import World
 
 MIGRATE = ["migrate-raft"]
 # Printed commands after which the server must be on its way.
 TRIES = 6
+# The exit code that asks for the other storage in the configuration.
+NEEDS_EDIT = 11
 # The steps after which a run may stop, and the actions after which it may be killed.
 UNTIL = ["test-keys", "switch", "switch", "migrate"]
 MOMENTS = ["trial-restore", "write-migration-lock", "copy-sealed-data", "switch-to-raft"]
@@ -37,7 +39,7 @@ def list_offers(output: Output) -> list[list[str]]:
     lines = re.findall(r"^(?:next|or): +baoctl (.*)", output.text, re.MULTILINE)
     reasons = re.findall(r"^(?:error: |.*: hint: ).*", output.text, re.MULTILINE)
     lines += re.findall(r"`baoctl (.*?)`", "\n".join(reasons))
-    flags = re.findall(r"--lose-writes-of (?:raft|file)", "\n".join(reasons))
+    flags = re.findall(r"--lose-writes-of (?:raft|file-aside|file)", "\n".join(reasons))
     lines += [f"migrate-raft {it}" for it in flags]
     commands = [shlex.split(it, comments=True) for it in lines]
     # The operator has no snapshot, and asks for no export.
@@ -83,9 +85,10 @@ class Beside:
         if action := step.get("kill-after"):
             self.world.terminal.type(MIGRATE, kill_after(action))
             return
-        output, tried = self.type(MIGRATE), []
+        output, tried, edits = self.type(MIGRATE), [], 0
         while output.code != 0 or output.words[0] not in ("migrate-raft", "resume"):
-            if output.code == 0:
+            if output.code in (0, NEEDS_EDIT) and edits < TRIES:
+                edits += 1
                 output = self.type(MIGRATE)
                 continue
             offers = [it for it in list_offers(output) if it not in tried]
@@ -94,10 +97,8 @@ class Beside:
                 raise Violation("way-on", f"no printed command leads on: {error}")
             tried.append(offers[0])
             before, output = output, self.type(offers[0])
-            if "make this change" in output.text and "make this change" not in before.text:
-                # The operator has made that change, so the same command may lead on.
-                tried.pop()
-            if output.code != 0 and not [it for it in list_offers(output) if it not in tried]:
+            is_refused = output.code not in (0, NEEDS_EDIT)
+            if is_refused and not [it for it in list_offers(output) if it not in tried]:
                 # The operator returns to the `or:` of the command before.
                 output = before
 
@@ -108,38 +109,30 @@ class Beside:
         self.type(["cleanup", "--grace", "0s"])
 
     def type(self, words: list[str]) -> Output:
-        """Types a command. After exit code 0 the next start has to serve each acknowledged write."""
+        """Types a command. After exit code 0, or the edit that it asks for, the next start has to serve each write."""
         volume = self.volume
         stored, filed = volume.list_stored(), volume.list_filed()
         output = self.world.terminal.type(words)
         if output.code != 0:
             self.world.refusals += output.code == 5
         line = " ".join(words).replace("=", " ")
-        if "--lose-writes-of file" in line and output.code != 5:
+        if "--lose-writes-of file-aside" in line:
+            volume.owed &= stored | volume.list_filed()
+        elif "--lose-writes-of file" in line and output.code != 5:
             volume.owed &= stored
         elif "--lose-writes" in line and output.code != 5:
             volume.owed &= filed
         lost = volume.owed - volume.list_stored() - volume.list_filed()
         if lost and words[0] == "cleanup":
             raise Violation("last-write", f"no store of the volume has {', '.join(sorted(lost))}")
-        if output.code == 0 and words[0] != "cleanup":
-            self.follow_change(output)
-            self.check_next_start(words[0])
-        elif words[0] != "rollback":
-            self.follow_change(output)
+        if output.code == NEEDS_EDIT:
+            volume.configure("file" if words[0] == "rollback" else "raft")
+        if output.code in (0, NEEDS_EDIT) and words[0] != "cleanup":
+            self.check_next_start(words[0], output.code)
         return output
 
-    def follow_change(self, output: Output) -> None:
-        """Takes the manual step that a command or the guide asks for."""
-        if output.words[0] == "rollback":
-            self.volume.configure("file")
-        elif "Take the second directory off the volume" in output.text:
-            choose_files(self.volume)
-        elif "make this change" in output.text:
-            self.volume.configure("raft")
-
-    def check_next_start(self, command: str) -> None:
-        volume, after = self.volume, f"after exit 0 of `{command}`, the server is started"
+    def check_next_start(self, command: str, code: int) -> None:
+        volume, after = self.volume, f"after exit {code} of `{command}`, the server is started"
         if not volume.owed:
             return
         try:

@@ -80,17 +80,6 @@ def move_back(volume: Volume) -> None:
     start(volume)
 
 
-def choose_files(volume: Volume) -> None:
-    """Keeps one of two data directories: the open one only if it has a write that the other lacks."""
-    aside = volume.data / "file-aside"
-    first, second = ({it.name for it in top.glob("logical/*/_*")} for top in (volume.data, aside))
-    for directory in [] if first - second else list(aside.iterdir()):
-        remove(volume.data / directory.name)
-        directory.rename(volume.data / directory.name)
-    remove(aside)
-    volume.owed &= volume.list_stored() | volume.list_filed()
-
-
 def migrate_by_hand(volume: Volume) -> None:
     """Tries `bao operator migrate` in the data directory, and returns to file storage."""
     # After a rollback, an empty directory has the name of the store.

@@ -43,11 +43,11 @@ impl Shell {
 
     /// Runs the lines at a terminal, and types the share. Returns what the terminal has shown.
     #[track_caller]
-    pub fn migrate(&self, lines: &str, share: &str) -> String {
+    pub fn migrate(&self, lines: &str, share: &str, code: u32) -> String {
         let words = self.command(lines).into_iter().map(Into::into);
         let mut session = Session::spawn(CommandBuilder::from_argv(words.collect()));
         session.answer_offline_migration(share);
-        assert_eq!(session.end(), 0, "{}", session.transcript());
+        assert_eq!(session.end(), code, "{}", session.transcript());
         session.transcript()
     }
 }

@@ -114,7 +114,8 @@ fn full_podman_without_root_serves_after_the_three_commands_of_the_guide() {
     let home = Home::start();
     println!(
         "{}",
-        home.shell.migrate(list_blocks("Podman")[0], home.share())
+        home.shell
+            .migrate(list_blocks("Podman")[0], home.share(), 0)
     );
     home.assert_serves_from_raft();
 }

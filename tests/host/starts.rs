@@ -6,13 +6,15 @@ use crate::container::{CONFIG, Files, USER};
 use crate::machine::{BAOCTL, Container, LIMITS, assert_ends, image, run, unique};
 use crate::unit::assert_serves;
 
-/// A start script with variables, a relative path, and a listener that wants a certificate.
+/// A start script with variables, a relative path, a listener that wants a certificate, and a socket.
 const SCRIPTED: &str = r#"set -e
 cd /opt/openbao/tls
 openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=ca -keyout ca.key -out ca.crt 2>/dev/null
 openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=me -addext basicConstraints=CA:false -CA ca.crt -CAkey ca.key \
     -keyout /root/me.key -out /root/me.crt 2>/dev/null
 sed -i 's|^}|  tls_client_ca_file = "tls/ca.crt"\n  tls_require_and_verify_client_cert = true\n}|' /etc/openbao/listener.hcl
+echo 'listener "unix" { address = "/run/openbao/api.sock" }' >>/etc/openbao/listener.hcl
+sed -i 's|^\[Service]|&\nRuntimeDirectory=openbao|' /etc/systemd/system/openbao.service
 sed -i 's|"/opt/openbao/data"|"./data"|' /etc/openbao/openbao.hcl
 printf '#!/bin/sh\ncd /opt/openbao\nD=/etc\nbao server -config="$D/openbao"\n' >/usr/local/bin/start
 chmod 755 /usr/local/bin/start
@@ -65,7 +67,12 @@ fn installed_package_moves_a_unit_with_a_start_script_and_client_certificates() 
         9,
         &[],
     );
-    said += &baoctl(identity, &format!("resume {answers}"), 0, &["0 missing"]);
+    said += &baoctl(
+        identity,
+        &format!("resume {answers}"),
+        0,
+        &["0 missing", "api.sock"],
+    );
     println!("{said}");
     for word in ["namespace:", "Secret", "not needed"] {
         assert!(!said.contains(word), "{word}: {said}");

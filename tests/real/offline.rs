@@ -342,10 +342,11 @@ fn variable_is_changed_by_hand_and_its_seal_key_stays_off_the_volume() {
         "the seal opens the data",
         "change BAO_LOCAL_CONFIG, which baoctl cannot write",
     ];
-    volume.run(&MIGRATE).expect_code(0).expect_words(&words);
+    volume.run(&MIGRATE).expect_code(11).expect_words(&words);
+    volume.run(&["check"]).expect_code(5);
     let again = volume.run(&MIGRATE);
     again
-        .expect_code(5)
+        .expect_code(11)
         .expect_words(&["still has file storage"]);
     assert!(!again.out.contains(SEAL_KEY));
     for (path, contents) in volume.read_all() {
@@ -382,7 +383,7 @@ fn variable_is_changed_by_hand_and_its_seal_key_stays_off_the_volume() {
 
     let output = volume.run(&["rollback", "migrate-raft", "--yes", "--lose-writes"]);
     let words = ["+storage \"file\"", WRITE_FILE];
-    output.expect_code(0).expect_words(&words);
+    output.expect_code(11).expect_words(&words);
     fs::write(volume.config(), old).unwrap();
     volume.serve(OLD, "file");
 }
@@ -461,7 +462,7 @@ fn configuration_that_is_on_raft_already_gets_the_data() {
     assert_eq!(volume.read_config(), config);
     drop(volume.serve(NEW, "raft"));
     let output = volume.run(&["rollback", "--yes", "--lose-writes"]);
-    output.expect_code(0).expect_words(&[WRITE_FILE]);
+    output.expect_code(11).expect_words(&[WRITE_FILE]);
     volume.assert_no_start(NEW);
 }
 

@@ -359,6 +359,7 @@ pub fn summary() -> Event {
         seconds,
     };
     Event::Summary(Summary {
+        flaw: None,
         entries: 12_345,
         parity: ParityCounts {
             identical: 12_300,

@@ -53,7 +53,7 @@ fn full_compose_service_that_2_7_has_stopped_serves_after_the_three_commands_of_
     let share = host.files.key("unseal_keys_b64");
     println!(
         "{}",
-        shell.migrate(list_blocks("Docker Compose")[0], &share)
+        shell.migrate(list_blocks("Docker Compose")[0], &share, 0)
     );
     host.open(&server);
     host.assert_serves(&server, "raft");
@@ -64,7 +64,7 @@ fn full_read_only_configuration_is_printed_and_keeps_the_server_from_starting() 
     let host = DockerHost::start();
     let (shell, server) = update_service(&host, "ro");
     let share = host.files.key("unseal_keys_b64");
-    let shown = shell.migrate(list_blocks("Docker Compose")[0], &share);
+    let shown = shell.migrate(list_blocks("Docker Compose")[0], &share, 11);
     println!("{shown}");
     let file = host.files.path("openbao.hcl");
     assert_eq!(fs::read_to_string(&file).unwrap(), CONFIG);

@@ -183,7 +183,7 @@ fn new_run_takes_the_data_from_behind_the_fence_of_a_lost_journal() {
     drop(volume.serve(NEW, "raft"));
     volume
         .run(&["rollback", "--yes", "--lose-writes"])
-        .expect_code(0);
+        .expect_code(11);
     volume.write_config(&old);
     let after = volume.read_own();
     assert!(
@@ -280,15 +280,24 @@ fn archive_from_before_the_move_is_moved_again() {
 fn old_archive_beside_the_fenced_files_moves_only_with_a_flag() {
     let volume = Volume::stopped(&[]);
     volume.change("tar -cf ../before.tar .");
+    assert_eq!(volume.ask("file", "PUT", LATER), 204);
     volume.migrate(&[]).expect_code(0);
     volume.change("rm -f audit auth core logical sys; tar -xf ../before.tar");
-    volume
-        .migrate(&[])
-        .expect_code(5)
-        .expect_words(&["file-aside", ASKS]);
+    // The later secret is no write on Raft.
+    for flags in [&[][..], &["--lose-writes-of=raft"]] {
+        let refused = volume.migrate(flags);
+        refused
+            .expect_code(5)
+            .expect_words(&["--lose-writes-of file-aside"]);
+    }
+    let flag = "--lose-writes-of=file-aside";
+    volume.migrate(&[flag, "--dry-run"]);
+    volume.change("test -d file-aside");
+    let words = [".baoctl-file-aside-", ASKS];
+    volume.migrate(&[flag]).expect_code(5).expect_words(&words);
+    volume.change("test -f .baoctl-file-aside-*/logical/*/_later");
     volume.migrate(&["--lose-writes-of=raft"]).expect_code(0);
-    volume.change("test -f .baoctl-file-aside-*/core/_keyring");
-    volume.serve(NEW, "raft");
+    assert_eq!(volume.ask("raft", "GET", LATER), 404);
 }
 
 #[test]
@@ -354,7 +363,7 @@ fn old_configuration_that_returns_is_switched_again_or_named() {
     volume.change("rm -r .baoctl");
     volume
         .migrate(&[])
-        .expect_code(5)
+        .expect_code(11)
         .expect_words(&["make this change"]);
 }
 

@@ -12,7 +12,7 @@ use super::support::rolling::{await_spokesman, await_write, has_remote_voters, s
 use super::support::rotation::find_new_shares;
 use super::support::run_files::LEADER_SNAPSHOT;
 use super::support::trial::{TrialData, test_seal};
-use baoctl_checks::check::{RETIRED_KEY, SealedSums, SnapshotFile};
+use baoctl_checks::check::{KEYS_SNAPSHOT, KEYS_TOKEN, RETIRED_KEY, SealedSums, SnapshotFile};
 use baoctl_core::files::remove_file;
 use baoctl_platform::ServerChange;
 use baoctl_storage::barrier::BarrierError;
@@ -86,11 +86,13 @@ impl<'a> Verification<'a> {
         };
         let opened = format!("{by} a snapshot of {}", self.opened.join(", "));
         let untested = format!("not tested: {}", self.untested.join("; "));
+        let unchecked = (!self.untested.is_empty()).then(|| KEYS_SNAPSHOT.to_owned());
         let parts = [(opened, self.opened), (untested, self.untested)].into_iter();
         let parts: Vec<String> = parts.filter(|it| !it.1.is_empty()).map(|it| it.0).collect();
         VerifiedKeys {
             summary: parts.join("; "),
             tasks: self.tasks,
+            unchecked,
         }
     }
 
@@ -277,6 +279,7 @@ impl Action for VerifyKeys {
             verified = Some(VerifiedKeys {
                 summary: "not tested: a snapshot needs a token".to_owned(),
                 tasks: Vec::new(),
+                unchecked: Some(KEYS_TOKEN.to_owned()),
             });
         }
         Ok(Observation::from_evidence(verified.as_ref().map(evidence)))

@@ -93,7 +93,8 @@ async fn test_remaining(
                 .map(String::as_str)
                 .chain(["each new address"])
             {
-                let untested = describe_untested(format!("{name} was not tested: {error}"));
+                let untested =
+                    describe_untested(format!("{name} was not tested: {error}"), BY_HAND);
                 found.entry(name.to_owned()).or_insert(untested);
             }
             return error.is_transient();
@@ -127,10 +128,11 @@ async fn test_remaining(
     may_heal
 }
 
-fn describe_untested(message: String) -> Finding {
+fn describe_untested(message: String, hint: &str) -> Finding {
+    let hint = format!("{hint}. A command ends with exit code 0 only with --accept {ID}");
     Finding {
         status: CheckStatus::Unchecked,
-        ..Finding::warn(ID, message, BY_HAND)
+        ..Finding::warn(ID, message, hint)
     }
 }
 
@@ -223,7 +225,10 @@ async fn test_address(
         );
     }
     if !untested.is_empty() {
-        return describe_untested(format!("{name} was not tested: {}", untested.join("; ")));
+        return describe_untested(
+            format!("{name} was not tested: {}", untested.join("; ")),
+            BY_HAND,
+        );
     }
     if let Some((service, port)) = &address.service {
         if count == 0 {
@@ -245,7 +250,7 @@ async fn test_address(
         if let Some(why) = why {
             let hint = format!("{BY_HAND}: a network policy may stop only the members");
             let message = format!("a request from {from} to {name} failed: {why}");
-            return describe_untested(message).with_hint(hint);
+            return describe_untested(message, &hint);
         }
     }
     let members = address.endpoints.iter().map(|it| &it.name).join(", ");

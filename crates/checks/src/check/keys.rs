@@ -7,7 +7,7 @@ use baoctl_bao::{Node, TokenDetails};
 use baoctl_core::model::counted;
 
 pub(super) const SHARES: &str = "keys-shares";
-pub(super) const TOKEN: &str = "keys-token";
+pub const TOKEN: &str = "keys-token";
 /// The next step if the token is not valid.
 pub(super) const OTHER_TOKEN: &str = "set a valid token in BAO_TOKEN, or put it beside the shares. \
     `baoctl docs keys` says which rights it needs, and how to get one if none is left";

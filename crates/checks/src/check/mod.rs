@@ -53,6 +53,7 @@ pub use damage::list_damage;
 pub use data::{NAMESPACE_RUNBOOK, NOT_MOVED, TESTED_VERSION};
 pub use external::require_all_rows;
 pub use health::{HealthCheck, has_moved, judge_snapshot};
+pub use keys::TOKEN as KEYS_TOKEN;
 pub use offline::NextStart;
 pub use other_release::{find_source_reconcilers, split_source_reconcilers};
 pub use overwrite::check_replacement;
@@ -62,8 +63,7 @@ pub use repository::{
 pub use snapshot::find_existing_data;
 pub use snapshot_contents::DECRYPTS;
 pub use snapshot_file::SnapshotFile;
-pub(crate) use snapshot_keys::KEYS_SNAPSHOT;
-pub use snapshot_keys::{RETIRED_KEY, SealedSums, open_keyring_of};
+pub use snapshot_keys::{KEYS_SNAPSHOT, RETIRED_KEY, SealedSums, open_keyring_of};
 pub use snapshot_target::find_way_past_data;
 
 use crate::context::{

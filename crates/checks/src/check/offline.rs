@@ -4,9 +4,9 @@ use std::path::Path;
 
 use super::server::second_unseal::find_panic_of_store;
 use crate::context::{Context, HandCopy, Result, VolumeStores};
-use baoctl_core::model::StorageKind::{self, File, Pebbledb, Raft};
+use baoctl_core::model::StorageKind::{File, Pebbledb, Raft};
 use baoctl_platform::FoundStore;
-use baoctl_platform::stores::offline::{OfflineState, RaftStore};
+use baoctl_platform::stores::offline::{FILE_ASIDE, OfflineState, RaftStore};
 
 /// What the volume of an offline server holds for its next start.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,8 +22,8 @@ pub enum NextStart {
     /// The server would start empty or outdated, or never lead. The text has the way on.
     Blocked {
         why: String,
-        /// The storages whose writes `--lose-writes-of` can give up.
-        can_give_up: Vec<StorageKind>,
+        /// The values of `--lose-writes-of` that lead on.
+        can_give_up: Vec<&'static str>,
     },
 }
 
@@ -38,11 +38,14 @@ impl NextStart {
             )));
         }
         let next = match (&state.files, &state.second_files) {
-            (Some(_), Some(second)) => Ok(block(format!(
-                "both {shown} and {} have data of file storage. Take the second directory off the volume if the \
-                 first counts. Otherwise put its directories in place of those of the first",
-                second.display()
-            ))),
+            (Some(_), Some(second)) => Ok(Self::Blocked {
+                why: format!(
+                    "both {shown} and {} have data of file storage, and either may have later writes. If the second \
+                     counts, put its directories in place of those of the first",
+                    second.display()
+                ),
+                can_give_up: vec![FILE_ASIDE],
+            }),
             (None, Some(second)) if !matches!(state.raft, RaftStore::Found { .. }) => {
                 Ok(block(format!(
                     "the data of file storage is in {}. Move its directories into {shown}, and repeat the command",
@@ -167,9 +170,9 @@ async fn judge_closed_files(ctx: &Context, state: &OfflineState) -> Result<NextS
          each write on Raft. If the server has served from Raft, put `vault.db` and `raft/` back, or move the old \
          files and then restore a snapshot with `bao operator raft snapshot restore FILE`"
     );
-    let can_give_up = [Raft]
+    let can_give_up = [Raft.name()]
         .into_iter()
-        .chain(has_store.then_some(File))
+        .chain(has_store.then_some(File.name()))
         .collect();
     Ok(NextStart::Blocked { why, can_give_up })
 }
@@ -197,7 +200,7 @@ async fn judge_without_files(ctx: &Context, state: &OfflineState) -> Result<Next
         {
             let copy = compare(ctx, state, &other.directory).await?;
             if copy.is_none_or(|it| it.choose(Raft, None) != Some(Raft)) {
-                let (why, can_give_up) = (describe_other_place(state, other), vec![File]);
+                let (why, can_give_up) = (describe_other_place(state, other), vec![File.name()]);
                 return Ok(NextStart::Blocked { why, can_give_up });
             }
         }
@@ -233,7 +236,7 @@ async fn judge_without_files(ctx: &Context, state: &OfflineState) -> Result<Next
         );
         NextStart::Blocked {
             why,
-            can_give_up: vec![Raft],
+            can_give_up: vec![Raft.name()],
         }
     } else if state.configured == Raft {
         NextStart::New

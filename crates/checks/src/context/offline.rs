@@ -8,7 +8,7 @@ use serde_json::json;
 use super::last_copy::CopyContents;
 use super::{Context, Fact, Result};
 use baoctl_core::model::StorageKind;
-use baoctl_platform::stores::offline::{OfflineState, OfflineVolume, RaftStore};
+use baoctl_platform::stores::offline::{FILE_ASIDE, OfflineState, OfflineVolume, RaftStore};
 
 /// Marks a run with `--config`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,14 +28,12 @@ impl Context {
         self.platform.stores()?.offline()
     }
 
-    /// Reads that volume. Second files do not count once the writes since their move are given up.
+    /// Reads that volume. Second files do not count once their writes are given up.
     pub fn read_offline_state(&self) -> Result<Option<OfflineState>> {
         let state = self.offline_volume().map(OfflineVolume::read_state);
         let mut state = state.transpose()?;
         if let Some(state) = state.as_mut().filter(|it| it.files.is_some()) {
-            state
-                .second_files
-                .take_if(|_| self.gives_up(StorageKind::Raft));
+            state.second_files.take_if(|_| self.gives_up_second_files());
         }
         Ok(state)
     }
@@ -43,6 +41,11 @@ impl Context {
     /// True if the operator has given up the writes of this storage.
     pub(crate) fn gives_up(&self, storage: StorageKind) -> bool {
         self.inputs.given_up_storage.as_deref() == Some(storage.name())
+    }
+
+    /// True if the operator has given up the files behind a fence that is gone.
+    pub fn gives_up_second_files(&self) -> bool {
+        self.inputs.given_up_storage.as_deref() == Some(FILE_ASIDE)
     }
 
     /// True if this run may move the files that an earlier one has closed, in place of that run.

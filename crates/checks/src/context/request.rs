@@ -169,6 +169,9 @@ pub struct VerifiedKeys {
     pub summary: String,
     /// What the run could not repair, a sentence each.
     pub tasks: Vec<Remark>,
+    /// The check that `--accept` names, if a member was not tested.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unchecked: Option<String>,
 }
 
 /// What a run has reached, in place of the entries that it moved.

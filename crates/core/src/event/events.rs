@@ -339,6 +339,9 @@ pub struct StepSummary {
 /// The end of a run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Summary {
+    /// Why the run is no success, although it has ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub flaw: Option<String>,
     /// Entries in the source.
     pub entries: u64,
     /// Parity of the last comparison, the worst over all voters.

@@ -68,7 +68,7 @@ impl fmt::Display for Verdict {
         } else if self.passed == all {
             write!(out, "all {all} checks passed")?;
         } else {
-            write!(out, "{} checks passed", self.passed)?;
+            write!(out, "{} passed", counted(self.passed, "check"))?;
             if self.warnings > 0 {
                 write!(out, ", {}", counted(self.warnings, "warning"))?;
             }
@@ -105,7 +105,7 @@ mod tests {
         assert!(accepted.is_passed() && !accepted.is_complete());
         assert_eq!(
             accepted.to_string(),
-            "1 checks passed, 1 warning, 3 not checked"
+            "1 check passed, 1 warning, 3 not checked"
         );
     }
 

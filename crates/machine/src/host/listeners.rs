@@ -1,5 +1,6 @@
 //! The server's listeners, as programs on this machine reach them.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -45,6 +46,15 @@ impl HostPlatform {
         let address = self.locate_listener(&config.parsed)?;
         Ok(HttpNode::over(member, &address, &transport)?)
     }
+
+    /// Returns a client for a Unix listener. Those have no TLS.
+    fn connect_socket(&self, member: &str, socket: &Path) -> Result<HttpNode> {
+        let transport = Transport {
+            socket: Some(self.installation.locate(socket)?),
+            ..Transport::default()
+        };
+        Ok(HttpNode::over(member, "http://localhost", &transport)?)
+    }
 }
 
 #[async_trait]
@@ -62,15 +72,15 @@ impl Network for HostPlatform {
         let listeners = body.blocks(&["listener"]);
         for listener in listeners.filter(|it| !is_metrics_only(it.object)) {
             let address = listener.object.text("address").unwrap_or("127.0.0.1:8200");
-            let node = if listener.kind() != "tcp" || address.contains("{{") {
-                Err(refused!(
-                    "baoctl asks only TCP listeners with a fixed address"
-                ))
+            let node = if address.contains("{{") {
+                Err(refused!("baoctl asks only listeners with a fixed address"))
+            } else if listener.kind() == "unix" {
+                self.connect_socket(member, Path::new(address))
             } else {
                 config.parsed = ServerConfig::with_listener(&body, Some(listener.object))?;
-                let node = self.connect_listener(member, &config);
-                node.map(|it| Arc::new(it) as Arc<dyn Node>)
+                self.connect_listener(member, &config)
             };
+            let node = node.map(|it| Arc::new(it) as Arc<dyn Node>);
             let server = Endpoint::new(format!("{member} at {address}"), node);
             addresses.push(ClientAddress::of_listener(
                 address,

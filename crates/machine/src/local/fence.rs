@@ -17,11 +17,10 @@ use rustix::io::Errno;
 use super::data_dir;
 use super::volume::{RAFT, names};
 use baoctl_core::files::{self, file_error};
+pub(crate) use baoctl_platform::stores::offline::FILE_ASIDE as ASIDE;
 use baoctl_platform::{Result, bail};
 use baoctl_storage::data_dir::STORES;
 
-/// The directory with the data behind the fence.
-pub(crate) const ASIDE: &str = "file-aside";
 /// It moves first and returns last: no server starts without it.
 const CORE: &str = "core";
 /// It has only the salts of audit devices, and is a usual place for their logs.

@@ -7,6 +7,9 @@ use baoctl_core::journal::Armed;
 use baoctl_core::model::StorageKind;
 use baoctl_storage::StoreLabel;
 
+/// The directory with the data of file storage behind the fence.
+pub const FILE_ASIDE: &str = "file-aside";
+
 /// The Raft store in the directory of the storage stanza.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RaftStore {
@@ -85,7 +88,7 @@ pub trait OfflineVolume: Send + Sync {
     /// Gives the configuration the switch of a finished run again, if its file can be written.
     fn repeat_switch(&self, armed: &Armed) -> Result<()>;
     /// Finishes the fence of a run that cannot go on, and forgets its switch of the configuration.
-    ///
-    /// Second files get another name, which no command removes.
     fn prepare_new_run(&self, armed: &Armed) -> Result<()>;
+    /// Gives second files another name, which no command removes, and returns it.
+    fn keep_second_files(&self, armed: &Armed) -> Result<Option<PathBuf>>;
 }

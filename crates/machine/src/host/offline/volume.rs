@@ -121,12 +121,17 @@ impl OfflineVolume for HostPlatform {
         let data = self.files(NAME)?.data();
         if fence::is_raised(&data) {
             fence::raise(&data)?;
-        } else if let Some(second) = find_files(data.join(fence::ASIDE)) {
-            files::rename(
-                &second,
-                &data.join(format!("{WORK}-{}-{}", fence::ASIDE, Uuid::now_v7())),
-            )?;
         }
         self.record_switch(None)
+    }
+
+    fn keep_second_files(&self, _: &Armed) -> Result<Option<PathBuf>> {
+        let state = self.read_state()?;
+        let Some(second) = state.second_files.filter(|_| state.files.is_some()) else {
+            return Ok(None);
+        };
+        let kept = second.with_file_name(format!("{WORK}-{}-{}", fence::ASIDE, Uuid::now_v7()));
+        files::rename(&second, &kept)?;
+        Ok(Some(kept))
     }
 }
