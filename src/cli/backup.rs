@@ -25,6 +25,7 @@ use baoctl_core::event::{Event, Level};
 use baoctl_core::files::{self, SNAPSHOT_TIME, file_error};
 use baoctl_core::journal::Armed;
 use baoctl_core::model::{Mode, SilentMeter, StorageKind, quote};
+use baoctl_platform::schedule::DEFAULT_KEEP;
 use baoctl_platform::{Schedule, retention};
 
 const STAGING: &str = ".baoctl-backup.part";
@@ -47,7 +48,7 @@ pub struct Args {
     #[arg(value_name = "DIR")]
     directory: Option<PathBuf>,
     /// Number of newest snapshots to keep; with --s3, of days. Of unverified ones, the first of each of 4 weeks and 6 months stays too
-    #[arg(long, value_name = "N", default_value_t = 14, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "N", default_value_t = DEFAULT_KEEP, value_parser = clap::value_parser!(u32).range(1..))]
     keep: u32,
     /// Set up a schedule: hourly, daily, or an expression of cron (Kubernetes) or systemd (host). `off` removes it
     /// [default: daily]

@@ -144,6 +144,16 @@ impl Release {
         self.run_in(args, &self.work())
     }
 
+    /// Runs a command that must end with this code, and say each of these words. Returns its output.
+    #[track_caller]
+    pub fn expect_words(&self, args: &[&str], code: i32, words: &[&str]) -> String {
+        let text = self.run(args).expect(code).text;
+        for it in words {
+            assert!(text.contains(it), "no {it:?} in {text}");
+        }
+        text
+    }
+
     /// Runs a command with consent that stops after a failure in the outage, as it would at a terminal.
     pub fn run_without_rollback(&self, command: &[&str]) -> CommandOutput {
         self.run(&self.with_consent(&[command, &["--no-rollback"]].concat()))

@@ -3,6 +3,8 @@
 use serde_json::{Value, json};
 
 use crate::backup::{await_next, fetch, grant_rights};
+use crate::client::IMAGE;
+use crate::cluster::cluster;
 use crate::figures::Figures;
 use crate::release::{PLAIN, Release};
 use crate::rolling::run;
@@ -56,8 +58,9 @@ fn replace_schedule(case: &str, version: &str) {
     );
     apply_schedule(&release, version);
     await_next(&release);
-    let health = release.run(&["check", "--json"]).expect(0).text;
-    assert!(health.contains("raft-backup last succeeded"), "{health}");
+    let replace = "backup --schedule yearly --keep 1";
+    let words = ["raft-backup last succeeded", &format!("`baoctl {replace} ")];
+    release.expect_words(&["check", "--json"], 5, &words);
     let list = || {
         release.kubectl(&[
             "get",
@@ -67,9 +70,29 @@ fn replace_schedule(case: &str, version: &str) {
     };
     let (objects, snapshot) = (list(), fetch(&release));
     grant_rights(&release);
-    release
-        .run(&["backup", "--schedule=yearly", "--yes"])
-        .expect(0);
+    let replace = Vec::from_iter(replace.split(' ').chain(["--yes"]));
+    release.run(&replace).expect(0);
     assert_eq!(list(), objects);
     assert!(fetch(&release) > snapshot);
+    release.run(&["check"]).expect(0);
+    expect_job_for_s3_named(&release);
+}
+
+/// Applies a job for S3 in which the chart's agent deletes by age. It never runs.
+fn expect_job_for_s3_named(release: &Release) {
+    let metadata = json!({"name": "openbao-snapshot", "labels": {"baoctl/backup": "openbao"}});
+    let key = json!({"secretKeyRef": {"name": "s3-keys", "key": "AWS_ACCESS_KEY_ID"}});
+    let agent = json!({"name": "bao-snapshot", "image": IMAGE,
+        "env": [{"name": "AWS_ACCESS_KEY_ID", "valueFrom": key}]});
+    let pod = json!({"spec": {"restartPolicy": "Never", "containers": [agent]}});
+    let objects = json!({"apiVersion": "v1", "kind": "List", "items": [
+        {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data":
+            {"S3_URI": "s3://bucket/bao/scheduled-0a1b2c3d/", "S3_HOST": "store", "S3_EXPIRE_DAYS": "30"}},
+        {"apiVersion": "batch/v1", "kind": "CronJob", "metadata": metadata,
+            "spec": {"schedule": "0 0 30 2 *", "jobTemplate": {"spec": {"template": pod}}}}]});
+    cluster().apply(&release.namespace, &objects.to_string());
+    let replace = "`baoctl backup --schedule '0 0 30 2 *' --keep 30 --s3 s3://bucket/bao --s3-host store \
+                   --s3-secret s3-keys --skip-entries ";
+    let words = ["openbao-snapshot has another script", replace];
+    release.expect_words(&["check", "--json"], 5, &words);
 }

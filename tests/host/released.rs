@@ -105,7 +105,8 @@ fn replace_timer(name: &str) {
     host.shell(START);
     host.shell(AWAIT_LEADER);
     host.shell("systemctl daemon-reload; systemctl start baoctl-backup-openbao.timer");
-    crate::backup::baoctl(&host, "check", 0, &["timer last succeeded"]);
+    let replace = "backup /var/backups/openbao --schedule yearly --keep 1 ";
+    crate::backup::baoctl(&host, "check", 5, &["timer last succeeded", replace]);
     let login = || host.shell("cat /var/lib/baoctl-backup-*/secret-id");
     let snapshots = || host.shell("ls /var/backups/openbao");
     let before = (login(), snapshots());
@@ -115,6 +116,7 @@ fn replace_timer(name: &str) {
         0,
         &["today's shares open"],
     );
+    crate::backup::baoctl(&host, "check", 0, &["timer last succeeded"]);
     assert_eq!(login(), before.0);
     // The old job's snapshot is the first of its month.
     assert!(snapshots().starts_with(&before.1) && snapshots().lines().count() == 2);

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::Result;
 use baoctl_bao::{HttpNode, Node};
 use baoctl_core::journal::Armed;
-use baoctl_core::model::Finding;
+use baoctl_core::model::{Finding, quote};
 
 /// The name of the auth method, its role and its policy.
 pub const LOGIN: &str = "baoctl-backup";
@@ -21,6 +21,8 @@ pub const SCRIPT: &str = concat!(
     include_str!("list_expired.sh"),
     include_str!("save_snapshot.sh")
 );
+/// The number of snapshots that stay, unless the operator names one.
+pub const DEFAULT_KEEP: u32 = 14;
 const POLICY: &str = r#"path "sys/storage/raft/snapshot" { capabilities = ["read"] }"#;
 /// The time that a job has to succeed in, with its repeats.
 const GRACE: SignedDuration = SignedDuration::from_hours(2);
@@ -47,6 +49,18 @@ impl Schedule {
         self.when == Self::OFF
     }
 
+    /// Returns the `backup` that sets it up, without its target.
+    pub fn format_command(&self) -> String {
+        let directory = self.directory.as_ref();
+        let directory = directory.map_or_default(|it| format!(" {}", quote(&it.to_string_lossy())));
+        let s3 = self.s3.as_ref().map_or_default(|((uri, host), secret)| {
+            let [uri, host, secret] = [uri, host, secret].map(|it| quote(it));
+            format!(" --s3 {uri} --s3-host {host} --s3-secret {secret} --skip-entries")
+        });
+        let (when, keep) = (quote(&self.when), self.keep);
+        format!("backup{directory} --schedule {when} --keep {keep}{s3}")
+    }
+
     /// Returns the prefix of the cluster with this id.
     pub fn name_prefix(cluster_id: &str) -> String {
         let id = cluster_id.chars().filter(char::is_ascii_hexdigit).take(8);
@@ -64,6 +78,17 @@ pub struct ScheduledJob {
     pub is_suspended: bool,
     /// True if Flux or Argo CD applies it.
     pub is_from_git: bool,
+    /// Its schedule, if its script is not the one that this version writes.
+    pub outdated: Option<Schedule>,
+}
+
+/// True if a job's text ends with this script. Comments and indentation do not count.
+pub fn runs_script(text: &str, script: &str) -> bool {
+    let [text, script] = [text, script].map(|it| {
+        let lines = it.lines().map(str::trim);
+        Vec::from_iter(lines.filter(|it| !it.is_empty() && !it.starts_with('#')))
+    });
+    text.ends_with(&script)
 }
 
 /// A platform that runs jobs on a schedule. Each change states what should be, and can be repeated.
@@ -201,6 +226,14 @@ mod tests {
         ];
         let found = cases.map(|it| judge_job("job", it.0, it.1, String::new()).status);
         assert_eq!(found, [Pass, Pass, Warn, Fail]);
+    }
+
+    #[test]
+    fn script_is_the_same_after_variables_and_with_other_comments_only() {
+        let commented = SCRIPT.replace("# ", "# once: ");
+        assert!(runs_script(&format!("export KEEP=3\n{commented}"), SCRIPT));
+        assert!(!runs_script(&SCRIPT.replace("<= 6", "<= 0"), SCRIPT));
+        assert!(!runs_script("", SCRIPT));
     }
 
     #[test]

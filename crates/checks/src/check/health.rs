@@ -244,6 +244,7 @@ impl HealthCheck<'_> {
             let hint = self.suggest("backup");
             found.warn("raft-backup", "local servers have no backup schedule", hint);
         }
+        self.check_job_scripts(found).await;
         for (member, _) in &serving {
             let volume = ctx.platform.volume(member).await;
             if let Some(volume) = found.or_unknown("space-volumes", volume) {

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 
 use super::jobs::copy_name;
-use super::schedule_objects::{PVC, VOLUME};
+use super::schedule_objects::{PVC, VOLUME, find_outdated};
 use crate::KubernetesPlatform;
 use crate::api::apply::{ApplyMode, apply, merge_patch};
 use crate::api::labels::OURS;
@@ -50,7 +50,8 @@ fn name_repository(image: &str) -> &str {
         .map_or(name, |it| it.0)
 }
 
-fn describe_job(job: &CronJob) -> ScheduledJob {
+/// Describes a CronJob. `settings` is the data of the `ConfigMap` of its name.
+fn describe_job(job: &CronJob, settings: &Value) -> ScheduledJob {
     let (containers, marks) = (list_containers(job), job.annotations());
     let prefix = list(&containers[0]["env"]).find(|it| it["name"] == "PREFIX");
     let is_of_git = |it: &str| it.starts_with("kustomize-controller") || it.starts_with("argocd");
@@ -63,6 +64,7 @@ fn describe_job(job: &CronJob) -> ScheduledJob {
         prefix: prefix.map(|it| text(&it["value"]).to_owned()),
         is_suspended: json!(job.spec)["suspend"] == true && !marks.contains_key(PAUSED),
         is_from_git: managers.any(is_of_git),
+        outdated: find_outdated(&json!(job), settings),
     }
 }
 
@@ -202,11 +204,14 @@ impl Scheduler for KubernetesPlatform {
     }
 
     async fn list_scheduled_jobs(&self) -> Result<Vec<ScheduledJob>> {
-        let all = self.cluster.list::<CronJob>().await?;
-        let own = all
-            .iter()
-            .filter(|it| it.labels().get(LABEL) == Some(&self.options.release));
-        Ok(own.map(describe_job).collect())
+        let (mut own, mut jobs) = (self.cluster.list::<CronJob>().await?, Vec::new());
+        own.retain(|it| it.labels().get(LABEL) == Some(&self.options.release));
+        for job in own {
+            // It only fills in a printed command.
+            let settings = self.cluster.find::<ConfigMap>(&job.name_any()).await;
+            jobs.push(describe_job(&job, &json!(settings.ok())["data"]));
+        }
+        Ok(jobs)
     }
 
     async fn write_login(&self, member: &str, token: &SecretString, armed: &Armed) -> Result<()> {

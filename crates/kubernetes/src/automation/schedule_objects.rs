@@ -11,10 +11,10 @@ use crate::pods::builder::variable;
 use crate::release::helm::Values;
 use crate::release::layout::source_of;
 use crate::volume::helper_pod;
-use baoctl_platform::chart::fields::list;
+use baoctl_platform::chart::fields::{list, text};
 use baoctl_platform::chart::job_policy::{BACKUP_LABEL as LABEL, admit_job};
 use baoctl_platform::retention::RULE;
-use baoctl_platform::schedule::{LOGIN, SCRIPT, Schedule};
+use baoctl_platform::schedule::{DEFAULT_KEEP, LOGIN, SCRIPT, Schedule, runs_script};
 use baoctl_platform::{Result, bail};
 
 pub(super) const PVC: &str = "PersistentVolumeClaim";
@@ -60,14 +60,58 @@ fn build_agent(schedule: &Schedule, account: &str, has_ca: bool) -> Value {
     agent
 }
 
+fn build_pruning() -> String {
+    [RULE, include_str!("prune_s3.sh")].concat()
+}
+
+/// Returns the schedule of a CronJob whose script is not this version's.
+///
+/// `settings` is the data of the `ConfigMap` of the chart's agent.
+pub(super) fn find_outdated(job: &Value, settings: &Value) -> Option<Schedule> {
+    let pod = &job["spec"]["jobTemplate"]["spec"]["template"]["spec"];
+    let containers = || list(&pod["containers"]);
+    let runs = |script: &str| containers().any(|it| runs_script(text(&it["command"][2]), script));
+    if runs(SCRIPT) || runs(&build_pruning()) {
+        return None;
+    }
+    let variable = |name: &str| {
+        let mut all = containers().flat_map(|it| list(&it["env"]));
+        all.find(|it| it["name"] == name).unwrap_or(&Value::Null)
+    };
+    let pruning = containers().find(|it| it["name"] == "prune");
+    let keep = [&variable("KEEP")["value"], &settings["S3_EXPIRE_DAYS"]].into_iter();
+    let mut keep = keep.chain(pruning.map(|it| &it["args"][0]));
+    let secret = variable("AWS_ACCESS_KEY_ID")["valueFrom"]["secretKeyRef"]["name"].as_str();
+    let store = || {
+        let uri = settings["S3_URI"]
+            .as_str()
+            .unwrap_or("s3://BUCKET/DIRECTORY");
+        let uri = uri.rsplit_once("/scheduled-").map_or(uri, |it| it.0);
+        let has_tls = !text(&settings["S3CMD_EXTRA_FLAG"]).contains("--no-ssl");
+        let scheme = if has_tls { "" } else { "http://" };
+        let host = settings["S3_HOST"].as_str().unwrap_or("HOST");
+        (uri.to_owned(), format!("{scheme}{host}"))
+    };
+    Some(Schedule {
+        when: text(&job["spec"]["schedule"])
+            .trim_start_matches('@')
+            .to_owned(),
+        keep: keep
+            .find_map(|it| text(it).parse().ok())
+            .unwrap_or(DEFAULT_KEEP),
+        s3: secret.map(|it| (store(), it.to_owned())),
+        ..Schedule::default()
+    })
+}
+
 /// Lets a container like the agent's follow it: that reads the upload back, and removes old ones.
 ///
 /// The agent itself would leave no history, and would remove files that it has not made.
 fn add_pruning(template: &mut Value, days: u32) {
     let agent = template["spec"]["containers"][0].take();
-    let (mut container, script) = (agent.clone(), [RULE, include_str!("prune_s3.sh")].concat());
+    let mut container = agent.clone();
     container["name"] = json!("prune");
-    container["command"] = json!(["sh", "-c", script, "sh"]);
+    container["command"] = json!(["sh", "-c", build_pruning(), "sh"]);
     container["args"] = json!([days.to_string(), AGENT_DIRECTORY]);
     template["spec"]["containers"][0] = container;
     let first: Vec<_> = list(&template["spec"]["initContainers"])
@@ -293,6 +337,28 @@ mod tests {
         assert_eq!(added["args"], json!(["14", AGENT_DIRECTORY]));
         let script = added["command"][2].as_str().unwrap();
         assert!(!["${", "$$", "{{"].iter().any(|it| script.contains(it)));
+    }
+
+    #[test]
+    fn job_for_s3_with_other_pruning_is_replaced_with_its_own_flags() {
+        let key =
+            json!({"name": "AWS_ACCESS_KEY_ID", "valueFrom": {"secretKeyRef": {"name": "keys"}}});
+        let agent = json!({"name": "bao-snapshot", "env": [key]});
+        let find = |template: &Value, days: &str| {
+            let job = json!({"spec": {"schedule": "0 3 * * *", "jobTemplate": {"spec": {"template": template}}}});
+            let settings = json!({"S3_URI": "s3://b/bao/scheduled-0a1b2c3d/", "S3_HOST": "a:9000",
+                "S3CMD_EXTRA_FLAG": "--no-ssl", "S3_EXPIRE_DAYS": days});
+            find_outdated(&job, &settings).map(|it| it.format_command())
+        };
+        let command = "backup --schedule '0 3 * * *' --keep 30 --s3 s3://b/bao --s3-host http://a:9000 \
+                       --s3-secret keys --skip-entries";
+        let mut template = json!({"spec": {"containers": [agent]}});
+        assert_eq!(find(&template, "30").unwrap(), command);
+        let by_name = json!({"name": "prune", "command": ["sh", "-c", RULE, "sh"], "args": ["30"]});
+        let beside = json!({"spec": {"containers": [agent, by_name]}});
+        assert_eq!(find(&beside, "").unwrap(), command);
+        add_pruning(&mut template, 30);
+        assert_eq!(find(&template, ""), None);
     }
 
     #[test]

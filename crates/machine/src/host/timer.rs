@@ -20,7 +20,8 @@ use baoctl_core::model::{CheckStatus, Finding, quote};
 use baoctl_platform::certificate::{matching_name, sample_names};
 use baoctl_platform::retention::name_verified_mark;
 use baoctl_platform::schedule::{
-    LOGIN, LoginWriter, SCRIPT, Schedule, ScheduledJob, Scheduler, judge_job,
+    DEFAULT_KEEP, LOGIN, LoginWriter, SCRIPT, Schedule, ScheduledJob, Scheduler, judge_job,
+    runs_script,
 };
 use baoctl_platform::{Result, ensure, refused};
 
@@ -43,12 +44,15 @@ fn path_of_unit(unit: &str, kind: &str) -> PathBuf {
     format!("/etc/systemd/system/{unit}.{kind}").into()
 }
 
+fn read_calendar(unit: &str) -> Option<String> {
+    let timer = fs::read_to_string(path_of_unit(unit, "timer")).ok()?;
+    let when = timer.lines().find_map(|it| it.strip_prefix("OnCalendar="));
+    when.map(str::to_owned)
+}
+
 /// Returns the first time after this one at which the timer elapses.
 fn find_next_elapse(unit: &str, after: Timestamp) -> Option<Timestamp> {
-    let timer = fs::read_to_string(path_of_unit(unit, "timer")).ok()?;
-    let when = timer
-        .lines()
-        .find_map(|it| it.strip_prefix("OnCalendar="))?;
+    let when = &read_calendar(unit)?;
     let base = format!("--base-time=@{}", after.as_second());
     let answer = run("systemd-analyze", &["calendar", &base, "--", when]).ok()?;
     let line = answer
@@ -106,9 +110,25 @@ fn check_timer(server: &str, schedule: &str) -> (Finding, Option<PathBuf>) {
     (finding, newest)
 }
 
+fn read_script(server: &str) -> Option<String> {
+    fs::read_to_string(format!("/var/lib/{}/save.sh", name_unit(server))).ok()
+}
+
+/// Returns the schedule of a timer whose script is not this version's.
+fn find_outdated(server: &str) -> Option<Schedule> {
+    read_script(server).filter(|it| !runs_script(it, SCRIPT))?;
+    let keep = read_variable(server, "KEEP").and_then(|it| it.parse().ok());
+    Some(Schedule {
+        when: read_calendar(&name_unit(server)).unwrap_or("daily".to_owned()),
+        keep: keep.unwrap_or(DEFAULT_KEEP),
+        directory: read_variable(server, "DIRECTORY").map(PathBuf::from),
+        ..Schedule::default()
+    })
+}
+
 /// Returns a variable of the timer's script.
 fn read_variable(server: &str, name: &str) -> Option<String> {
-    let script = fs::read_to_string(format!("/var/lib/{}/save.sh", name_unit(server))).ok()?;
+    let script = read_script(server)?;
     let line = script
         .lines()
         .find_map(|it| it.strip_prefix(&format!("export {name}=")));
@@ -286,6 +306,7 @@ impl Scheduler for HostPlatform {
             is_suspended: !is_paused && systemctl(&["is-enabled", &name]).is_err(),
             prefix: read_variable(&self.installation.name, "PREFIX"),
             is_from_git: false,
+            outdated: find_outdated(&self.installation.name),
             name,
         }])
     }

@@ -1,10 +1,36 @@
-//! Judges the schedule of a host by its newest file.
+//! Judges a schedule by its script, and that of a host by its newest file.
 
 use std::path::{Path, PathBuf};
 
+use super::HealthCheck;
 use crate::check::{Findings, SnapshotFile};
 use crate::context::{Keys, Result, blocking};
 use baoctl_core::model::{CheckStatus, Finding, SilentMeter};
+
+const BACKUP: &str = "raft-backup";
+
+impl HealthCheck<'_> {
+    /// Fails for each job with another script than this version's: earlier ones delete good snapshots.
+    pub(super) async fn check_job_scripts(&self, found: &mut Findings) {
+        let Some(scheduler) = self.ctx.platform.scheduler() else {
+            return;
+        };
+        let jobs = found.or_unknown(BACKUP, scheduler.list_scheduled_jobs().await);
+        for job in jobs.into_iter().flatten().filter(|it| !it.is_suspended) {
+            let Some(schedule) = job.outdated else {
+                continue;
+            };
+            let lacks_repository = job.is_from_git && self.ctx.inputs.repository.is_none();
+            let repository = if lacks_repository { " --repo DIR" } else { "" };
+            let command = self.suggest(&(schedule.format_command() + repository));
+            let why = format!(
+                "{} has another script than this version of baoctl writes, and may delete good snapshots",
+                job.name
+            );
+            found.fail(BACKUP, why, format!("{command} replaces it"));
+        }
+    }
+}
 
 /// Adds the finding about a timer, once the file that it has saved last is opened.
 pub(super) async fn check_host_schedule(
