@@ -115,6 +115,7 @@ pub const SHARED: &[Case] = cases![
     rescue::full_upgrade_to_2_7_that_stopped_the_server_is_rescued,
     reseed::reseed_and_rollback,
     restart::restart_loads_new_values_and_refuses_bad_ones,
+    restart::full_members_without_their_stores_are_named_and_never_healthy,
     restore_snapshot::full_snapshot_restores_a_lost_cluster,
     disaster::full_new_shares_and_the_scheduled_file_bring_all_voters_back,
     disaster::full_transit_and_the_scheduled_file_bring_all_voters_back,

@@ -109,7 +109,7 @@ pub fn full_defaults_of_chart_0_30_start_empty_and_the_secrets_come_back() -> Fi
 }
 
 /// Does what a Job does with an empty server, and writes a secret. Returns the new keys.
-fn initialise(release: &Release) -> Value {
+pub fn initialise(release: &Release) -> Value {
     let mut api = release.api("openbao-0");
     let init = api.put(
         "sys/init",

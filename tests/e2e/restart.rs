@@ -30,10 +30,7 @@ fn upgrade(release: &Release, values: &[&str]) {
 }
 
 fn check(release: &Release, code: i32, words: &[&str]) {
-    let said = release.run(&["check"]).expect(code);
-    for it in words {
-        assert!(said.text.contains(it), "no {it:?} in {}", said.text);
-    }
+    release.expect_words(&["check"], code, words);
 }
 
 fn list_pods(release: &Release) -> [String; 3] {
@@ -68,6 +65,64 @@ fn expect_no_restart_without_the_store(release: &Release) {
     release.kubectl(&["exec", &last, "--", "rm", "-r", "/openbao/data/other"]);
     check(release, 0, &["Kubernetes refuses the old values"]);
     release.verify();
+}
+
+/// The file of a follower is deleted, and only its process still has it.
+fn expect_no_restart_of_a_member_whose_store_is_gone(release: &Release) {
+    let (before, last) = (list_pods(release), release.member(2));
+    release.kubectl(&["exec", &last, "--", "rm", "/openbao/data/vault.db"]);
+    let gone = ["the store of openbao-2 was removed from /openbao/data while it runs"];
+    check(release, 5, &gone);
+    release.expect_words(&release.with_consent(&["restart"]), 5, &gone);
+    assert_eq!(list_pods(release), before);
+    release.expect_words(&release.with_consent(&["repair"]), 0, &["1 joined again"]);
+    check(release, 0, &["clients are served"]);
+}
+
+/// Deploys another directory, and restarts all members into it.
+fn start_all_in_another_directory(release: &Release) {
+    crate::guard::lift(release);
+    for member in release.members() {
+        release.kubectl(&["exec", &member, "--", "mkdir", "-p", "/openbao/data/other"]);
+    }
+    deploy_edited(release, "\"/openbao/data\"", "\"/openbao/data/other\"");
+    release.kubectl(&["delete", "pod", "-lcomponent=server"]);
+    wait_for("empty members", || {
+        release.members().map(|it| release.health_status(&it)) == [Some(501); 3]
+    });
+}
+
+pub fn full_members_without_their_stores_are_named_and_never_healthy() -> Figures {
+    let kind = Kind {
+        overlays: &["ha-raft"],
+        ..PLAIN
+    };
+    let mut release = Release::install("stores", kind);
+    await_serving(&release);
+    expect_no_restart_of_a_member_whose_store_is_gone(&release);
+
+    start_all_in_another_directory(&release);
+    let left = "has a store in /openbao/data, and starts without data in /openbao/data/other";
+    for (command, code) in [("status", 0), ("check", 5)] {
+        let said = release.expect_words(&[command], code, &[left]);
+        assert!(!said.contains("baoctl restore"), "{said}");
+    }
+    deploy(&release, "");
+    run(&release, &["repair"]);
+    release.verify();
+    // That store was never initialised.
+    check(&release, 0, &["/openbao/data/other, which no server uses"]);
+
+    start_all_in_another_directory(&release);
+    let keys = crate::new_chart::initialise(&release);
+    keys["root_token"]
+        .as_str()
+        .unwrap()
+        .clone_into(&mut release.token);
+    await_serving(&release);
+    let beside = "whether clients get their data: the volume also has data of raft storage in /openbao/data,";
+    check(&release, 5, &[beside, "--accept data-other-store"]);
+    Figures::default()
 }
 
 pub fn restart_loads_new_values_and_refuses_bad_ones() -> Figures {

@@ -14,6 +14,7 @@ use super::Result;
 use baoctl_core::journal::Armed;
 use baoctl_core::model::{Meter, StorageKind};
 use baoctl_storage::DigestList;
+use baoctl_storage::barrier::KEYRING;
 
 /// Directories beside the configured one that charts, images and guides give to a store.
 pub const USUAL_NAMES: [&str; 4] = ["data", "file", "pebbledb", "raft"];
@@ -69,6 +70,16 @@ pub trait Stores: Send + Sync {
         store: &FoundStore,
         meter: &dyn Meter,
     ) -> Result<Option<DigestList>>;
+    /// False for a listed store on `pebbledb` or Raft that was never initialised. No server may run on it.
+    async fn has_keyring(
+        &self,
+        member: &str,
+        store: &FoundStore,
+        meter: &dyn Meter,
+    ) -> Result<bool> {
+        let entries = self.hash_unused_store(member, store, meter).await?;
+        Ok(entries.is_none_or(|it| it.get(KEYRING).is_some()))
+    }
     /// Returns the volume of an offline server; `None` for any other.
     fn offline(&self) -> Option<&dyn OfflineVolume> {
         None

@@ -159,8 +159,9 @@ impl HealthCheck<'_> {
             && let Ok(stores) = VolumeStores::observe(ctx).await
             && !members.is_set_back()
         {
+            let cluster = situation.cluster_id.as_ref();
             Box::pin(super::unused_stores::check_beside_raft(
-                ctx, &stores, &mut found,
+                ctx, &stores, cluster, &mut found,
             ))
             .await;
         }

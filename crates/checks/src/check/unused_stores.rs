@@ -2,7 +2,7 @@
 
 use super::Findings;
 use crate::context::{Context, Error, HandCopy, LOSE_WRITES_OF, Remedy, Result, VolumeStores};
-use baoctl_core::model::StorageKind;
+use baoctl_core::model::{Finding, StorageKind};
 use baoctl_platform::{FoundStore, Stores};
 use baoctl_storage::barrier::KEYRING;
 use baoctl_storage::data_dir::STORES;
@@ -100,9 +100,11 @@ pub(super) async fn check_copies_of_source(
 /// Names each store beside that of a cluster on Raft.
 ///
 /// It fails if a move by hand has left secrets behind. A run has compared both stores before its move.
+/// `cluster` is the id of the cluster in use.
 pub(super) async fn check_beside_raft(
     ctx: &Context,
     found: &VolumeStores,
+    cluster: Option<&String>,
     findings: &mut Findings,
 ) {
     let raft = found.has_configured.then_some(StorageKind::Raft);
@@ -115,7 +117,30 @@ pub(super) async fn check_beside_raft(
                 );
                 findings.fail(OTHER_STORE, describe(store, StorageKind::Raft, &copy), hint);
             }
+            None if may_have_right_data(ctx, store, cluster).await => {
+                let why = format!(
+                    "whether clients get their data: the volume also has {store}, which no server uses"
+                );
+                let hint = "if that store has the right data, configure the server for it again: `baoctl docs rescue`. \
+                            Otherwise move it off the volume";
+                findings.add(Finding::unchecked(OTHER_STORE, why).with_hint(hint));
+            }
             copy => warn(store, "which no server uses", copy.as_ref(), findings),
+        }
+    }
+}
+
+/// True if the members may have left this store for an empty or an older one.
+///
+/// A run has named each store beside its source, but one on Raft may be a later state of its cluster.
+async fn may_have_right_data(ctx: &Context, store: &FoundStore, cluster: Option<&String>) -> bool {
+    let is_of_runs = cluster.is_some() && cluster == ctx.inputs.history.cluster_id.as_ref();
+    match (store.storage, ctx.platform.stores().zip(ctx.first().ok())) {
+        (StorageKind::File | StorageKind::Pebbledb, _) if is_of_runs => false,
+        (StorageKind::File, _) | (_, None) => true,
+        (_, Some((stores, first))) => {
+            let has_keyring = stores.has_keyring(&first, store, ctx.meter.as_ref());
+            has_keyring.await.unwrap_or(true)
         }
     }
 }

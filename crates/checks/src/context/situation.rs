@@ -93,9 +93,14 @@ pub fn diagnose(survey: &Survey, gone: &[String]) -> Situation {
 }
 
 impl Survey {
-    /// Returns the `restore` without its target, if all members that were seen are empty.
+    /// True if all members that were seen are empty, and the release is still on Raft.
+    pub(crate) fn is_without_data(&self) -> bool {
+        self.set_back.is_none() && self.members.iter().all(MemberSurvey::is_empty)
+    }
+
+    /// Returns the `restore` without its target, if no member that was seen has a store in any directory.
     pub(crate) fn format_restore(&self) -> Option<String> {
-        let is_empty = self.set_back.is_none() && self.members.iter().all(MemberSurvey::is_empty);
+        let is_empty = self.is_without_data() && self.left_stores.is_empty();
         let file = self
             .newest_backup
             .as_ref()
@@ -280,12 +285,8 @@ impl Situation {
                 let open = survey.members.iter().filter(|it| it.is_unsealed()).count();
                 let has_lost_quorum = open > 0 && 2 * open <= survey.members.len();
                 let is_cause = |it: &&Fault| it.problem != Problem::NoLeader;
-                let causes = self
-                    .faults
-                    .iter()
-                    .filter(is_cause)
-                    .map(Fault::to_string)
-                    .join("; ");
+                let causes = self.faults.iter().filter(is_cause).map(Fault::to_string);
+                let causes = causes.chain(survey.left_stores.clone()).join("; ");
                 if self.may_be_served() {
                     return format!("cannot tell whether clients are served: {causes}");
                 }

@@ -37,6 +37,8 @@ pub struct Survey {
     pub(crate) view: Option<LeaderView>,
     /// The newest snapshot of `backup` or of its schedule that this machine has.
     pub(crate) newest_backup: Option<PathBuf>,
+    /// Where members that are all empty have a store in another directory, in words.
+    pub(crate) left_stores: Vec<String>,
 }
 
 /// The peers as their leader sees them.
@@ -140,6 +142,7 @@ impl Survey {
             joined.set_back = joined.set_back.or(own.set_back);
             joined.cluster_of_runs = joined.cluster_of_runs.or(own.cluster_of_runs);
             joined.members.extend(own.members);
+            joined.left_stores.extend(own.left_stores);
         }
         joined
     }

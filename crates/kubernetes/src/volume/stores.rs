@@ -19,6 +19,7 @@ use baoctl_storage::data_dir::is_foreign_lock;
 use baoctl_storage::{DigestList, SourceState};
 
 const LIST_STORES: &str = include_str!("scripts/list_stores.sh");
+const FIND_KEYRING: &str = include_str!("scripts/find_keyring.sh");
 
 fn parse_store(line: &str) -> Option<FoundStore> {
     let (name, directory) = line.split_once(' ')?;
@@ -64,6 +65,12 @@ impl Stores for KubernetesPlatform {
         _: &dyn Meter,
     ) -> Result<Option<DigestList>> {
         Ok(None)
+    }
+
+    async fn has_keyring(&self, member: &str, store: &FoundStore, _: &dyn Meter) -> Result<bool> {
+        let data = require_data(member, self.volumes.open(member).await?)?;
+        let directory = store.directory.display().to_string();
+        Ok(data.shell.run(FIND_KEYRING, &[&directory]).await? != b"none\n")
     }
 
     fn source_directory(&self) -> &SourceDirectory {

@@ -54,6 +54,7 @@ fn member_is_not_restarted_into_a_directory_without_its_store() {
     move_store(&data, &own);
     restart(&target, FIRST).unwrap();
     let left = format!("has a store in {}, and starts without data", own.display());
+    target.run(&["status"]).expect_words(&[&left]);
     let checked = target.run(&["check"]);
     checked.expect_code(5).expect_words(&[&left]);
     let said = [&*checked.out, &checked.err].concat();
@@ -101,4 +102,7 @@ fn check_fails_for_a_lost_key_of_a_listener_a_changed_plugin_and_a_removed_store
 
     fs::remove_file(node.join("data/vault.db")).unwrap();
     check(5, "the store of openbao-0 was removed");
+    run(&target, &["repair"])
+        .expect_code(5)
+        .expect_words(&["before it restarts"]);
 }

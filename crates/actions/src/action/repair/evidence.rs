@@ -11,11 +11,12 @@ use crate::action::prelude::*;
 use crate::action::support::opening::{is_closed_to, read_file};
 use baoctl_core::files::remove_file;
 use baoctl_storage::raft_store::read_transaction;
-use baoctl_storage::{SnapshotReader, is_damaged_log, read_raft_tls};
+use baoctl_storage::{SnapshotReader, StoreLabel, is_damaged_log, read_raft_tls};
 
 /// The parts of a server that talk to its peers, and their words for a refused certificate.
 const PEER_LOGGERS: [&str; 2] = ["storage.raft", "cluster-listener"];
 const REFUSED_CERTIFICATE: [&str; 2] = ["tls: ", "x509: "];
+const NO_DATA: &str = "its store is empty";
 
 /// Refuses unless each member that did not start or stays sealed has a bad store.
 pub(super) async fn blame_closed_members(ctx: &Context, found: &mut Diagnosis) -> Result<()> {
@@ -103,8 +104,9 @@ async fn examine_closed(ctx: &Context, member: &str) -> Result<Option<String>> {
     let first = read_files(ctx, member, &file).await?;
     if let (Some(damage), _) = &first {
         // The files of a server that writes look damaged too, but not twice in the same state.
-        // An empty one writes while it tries to join, and says itself that it has no data.
-        let is_still = ctx.platform.instance(member).await?.is_none()
+        // An empty one writes while it tries to join, and its store or it says that it has no data.
+        let is_still = *damage == NO_DATA
+            || ctx.platform.instance(member).await?.is_none()
             || ctx.reports(member, |it| !it.initialized).await?
             || read_files(ctx, member, &file).await? == first;
         ensure!(is_still, "its server writes to it");
@@ -145,7 +147,10 @@ async fn read_files(
     let files = files.as_ref();
     let transactions = files.map(|it| [&it.store, &it.log].map(|it| read_transaction(it)));
     let log = files.map(|it| it.log.clone());
-    let damage = if save_files(ctx, member, files, &[], out).await?.is_none() {
+    // Its log may have every write, but a server applies that only after its unseal.
+    let damage = if files.is_some_and(|it| matches!(StoreLabel::read(&it.store), Ok(None))) {
+        Some(NO_DATA)
+    } else if save_files(ctx, member, files, &[], out).await?.is_none() {
         Some("its store is missing, empty or damaged")
     } else {
         let read = move || Ok::<_, Error>(log.is_some_and(|it| is_damaged_log(&it)));

@@ -115,7 +115,7 @@ pub(super) async fn restart(ctx: &Context, member: &str, why: &str, armed: &Arme
     Ok(())
 }
 
-/// Restarts the members that hang, or that run on the old storage, in a wrong directory or with an outdated seal.
+/// Restarts the members that hang, or that run on the old storage, on a wrong store or with an outdated seal.
 pub(super) async fn restart_stuck(ctx: &Context, armed: &Armed) -> Result<()> {
     let waiting = ctx.inputs.history.waiting.as_ref();
     for it in Survey::observe_servers(ctx).await?.members {
@@ -133,8 +133,8 @@ pub(super) async fn restart_stuck(ctx: &Context, armed: &Armed) -> Result<()> {
                 .restart_server(&it.member, armed)
                 .await
                 .map_err(Into::into),
-            None if ctx.runs_in_wrong_directory(&it.member).await => {
-                let why = "runs in another directory than that of its store: restarting it";
+            None if ctx.runs_on_wrong_store(&it.member).await => {
+                let why = "runs on another store than that of its next start: restarting it";
                 ctx.note(Level::Info, format!("{} {why}", it.name));
                 let restarted = ctx.platform.restart_server(&it.member, armed).await;
                 restarted.map_err(Into::into)

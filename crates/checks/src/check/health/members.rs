@@ -28,9 +28,9 @@ pub(super) struct Members {
 }
 
 impl Members {
-    /// True if none has any data, so that only a restore would help.
+    /// True if none has any data in the directory that it starts in.
     pub(super) fn is_without_data(&self) -> bool {
-        self.survey.format_restore().is_some()
+        self.survey.is_without_data()
     }
 
     /// True if it answers clients with the leader's data.

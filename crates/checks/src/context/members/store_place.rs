@@ -11,9 +11,9 @@ const ID: &str = "server-store-path";
 enum Restart {
     /// It would leave its data behind.
     Strands,
-    /// It has started in a wrong directory, and would return to the right one.
+    /// It would return from a wrong directory, or get the store that it has lost from the others.
     Cures,
-    /// Its files are gone, and only its process still has them.
+    /// Its files are gone, and only its process may still have the data.
     Empties,
 }
 
@@ -39,7 +39,11 @@ impl Context {
         if misplaced.is_empty() && self.inputs.backup.is_none() {
             misplaced = self.find_left_stores().await?;
         }
-        misplaced.retain(|it| it.restart == Restart::Strands || !self.is_repair());
+        misplaced.retain(|it| match it.restart {
+            Restart::Strands => true,
+            Restart::Cures => !self.is_repair(),
+            Restart::Empties => !self.is_overwrite(),
+        });
         let fail = |it: MisplacedStore| Finding::fail(ID, it.why, it.hint);
         findings.extend(misplaced.into_iter().map(fail));
         Ok(findings)
@@ -55,8 +59,8 @@ impl Context {
         Ok(())
     }
 
-    /// True if a member has started in a wrong directory, and a restart returns it to the right one.
-    pub async fn runs_in_wrong_directory(&self, member: &str) -> bool {
+    /// True if a member runs on another store than that of its next start, and a restart loses nothing.
+    pub async fn runs_on_wrong_store(&self, member: &str) -> bool {
         let found = self.find_misplaced_store(member).await;
         matches!(found, Ok(Some(it)) if it.restart == Restart::Cures)
     }
@@ -95,10 +99,21 @@ impl Context {
         }
         let StorePlace { open, next } = place?;
         let OpenStore::Elsewhere(own) = open else {
+            let (restart, hint) = if self.has_majority_in_place().await? {
+                (
+                    Restart::Cures,
+                    "`baoctl repair` restarts it, and lets it join again",
+                )
+            } else {
+                (
+                    Restart::Empties,
+                    "save a snapshot with `baoctl backup` before it restarts. Then restart it, and run `baoctl repair`",
+                )
+            };
             return Ok(Some(MisplacedStore {
-                restart: Restart::Empties,
+                restart,
                 why: format!("the store of {member} was removed from {next} while it runs"),
-                hint: "save a snapshot with `baoctl backup` before it restarts. Then restart it, and run `baoctl repair`".to_owned(),
+                hint: hint.to_owned(),
             }));
         };
         let own = own.unwrap_or_else(|| "another directory".to_owned());
@@ -132,6 +147,12 @@ impl Context {
             count += usize::from(self.locate_store(&member).await?.open == OpenStore::Configured);
         }
         Ok(2 * count > self.platform.members().len())
+    }
+
+    /// Names both directories of each member that starts without data beside its store.
+    pub(in crate::context) async fn describe_left_stores(&self) -> Vec<String> {
+        let left = self.find_left_stores().await.unwrap_or_default();
+        left.into_iter().map(|it| it.why).collect()
     }
 
     /// Finds the stores that members have left behind, once none runs with data.

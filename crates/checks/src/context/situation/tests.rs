@@ -230,6 +230,12 @@ fn restore_is_the_remedy_only_if_each_member_is_known_to_be_empty() {
         found.members[2].has_raft_files = files;
         assert_eq!(remedy(&found), expected);
     }
+    let left = Survey {
+        left_stores: vec!["m0 has a store in /old".to_owned()],
+        ..found.clone()
+    };
+    assert_eq!(remedy(&Survey::join([left.clone()], false)), "repair");
+    assert_means(&left, "m0 has a store in /old", "repair");
     found.is_partial = true;
     assert_eq!(remedy(&found), "repair");
 }

@@ -80,6 +80,7 @@ impl Survey {
         let version = ctx.platform.release().await?.version;
         survey.set_back = find_set_back_of(ctx, &survey.members).await?;
         survey.newest_backup = if survey.members.iter().all(MemberSurvey::is_empty) {
+            survey.left_stores = Box::pin(ctx.describe_left_stores()).await;
             KnownBackup::find_best(ctx.platform.as_ref())
         } else {
             KnownBackup::find_newest(ctx.platform.as_ref())
