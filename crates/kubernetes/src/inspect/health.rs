@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use async_trait::async_trait;
 use croner::parser::CronParser;
+use itertools::Itertools;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 use k8s_openapi::api::batch::v1::CronJob;
@@ -13,7 +14,7 @@ use kube::ResourceExt;
 use kube::api::DynamicObject;
 
 use super::template::has_unseal_script;
-use super::{fail, pass, warn};
+use super::{GROUP, fail, pass, warn};
 use crate::KubernetesPlatform;
 use crate::api::dynamic::short_message;
 use crate::automation::owners::list_helm_releases;
@@ -90,9 +91,13 @@ impl KubernetesPlatform {
         if self.members().len() == 1 {
             return Ok(Vec::new());
         }
-        let closed = self.closed_ports().await?;
+        let (closed, is_complete) = self.find_closed_ports().await?;
+        if closed.is_empty() && !is_complete {
+            let why = "no permission to list the network policies of Cilium";
+            return Ok(vec![Finding::unchecked(GROUP, why)]);
+        }
         let hint = "allow both ports between the members: the next connection fails, and the quorum with it. If an old commit has removed the rules, deploy the current one, or let `baoctl land` write them";
-        let why = format!("between the members, {}", closed.join("; "));
+        let why = format!("between the members, {}", closed.iter().join("; "));
         Ok(Vec::from_iter(
             (!closed.is_empty()).then(|| fail(why, hint)),
         ))
