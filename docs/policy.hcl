@@ -40,8 +40,8 @@ path "sys/storage/raft/autopilot/state" { capabilities = ["read"] }
 path "sys/storage/raft/snapshot" { capabilities = ["read"] }
 
 # `baoctl upgrade`, `restart` and `migrate-seal` also need the next lines: remove their `# `. The
-# leader steps down, and `upgrade` reads which plugins are registered. So does `check` on servers
-# with a `plugin_directory`. To ask a mount needs no right.
+# leader steps down, and `upgrade` reads which plugins are registered. So do `check` and a migration
+# on servers with a `plugin_directory`. To ask a mount needs no right.
 #
 # path "sys/step-down" { capabilities = ["update", "sudo"] }
 # path "sys/plugins/catalog" { capabilities = ["read"] }

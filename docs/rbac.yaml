@@ -233,8 +233,8 @@ rules:
   - apiGroups: [velero.io]
     resources: [backupstoragelocations, podvolumebackups, datauploads, schedules]
     verbs: [list]
-  # Clients of the server, in every namespace. Without one of these rules some are not found: check
-  # them yourself. Events tell how often they failed during the outage.
+  # Clients of the server, in every namespace. Without one of these rules some are not found, and a
+  # migration needs --accept cluster-clients. Events tell how often they failed during the outage.
   - apiGroups: [""]
     resources: [pods, configmaps, events]
     verbs: [list]

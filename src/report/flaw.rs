@@ -3,11 +3,13 @@
 use super::leftovers::find_missed_writes;
 use baoctl_checks::check::KEYS_TOKEN;
 use baoctl_checks::context::{
-    AutoSeal, OfflineRun, RestartFindings, RunInputs, SyncedClients, TestedAddresses, VerifiedKeys,
+    AutoSeal, OfflineRun, PluginFiles, RestartFindings, RunInputs, SyncedClients, TestedAddresses,
+    UnlistedClients, VerifiedKeys,
 };
 use baoctl_core::journal::State;
 use baoctl_core::model::{Remark, Verdict};
 use baoctl_engine::{ExecutionPlan, fact};
+use baoctl_platform::FoundClients;
 
 fn is_accepted(state: &State, check: &str) -> bool {
     let accepted = RunInputs::of_run(state).accepted;
@@ -21,7 +23,7 @@ pub(crate) fn judge_addresses(state: &State) -> Verdict {
     Verdict::of(&findings, &RunInputs::of_run(state).accepted)
 }
 
-/// Lists a task for each test of the members that the run has left out, unless the operator has accepted that.
+/// Lists a task for each test of the result that has failed, or was left out without `--accept`.
 pub(super) fn list_unverified(plan: &ExecutionPlan, state: &State) -> Vec<Remark> {
     let untested = fact::<VerifiedKeys>(state).and_then(|it| it.unchecked);
     let lacked_token = fact::<AutoSeal>(state).is_some_and(|it| it.lacks_token)
@@ -33,7 +35,18 @@ pub(super) fn list_unverified(plan: &ExecutionPlan, state: &State) -> Vec<Remark
         _ => "test your keys on each member, which the run could not: `baoctl check`",
     };
     let open = check.filter(|it| !is_accepted(state, it));
-    Vec::from_iter(open.map(describe).map(Remark::task))
+    let mut tasks = Vec::from_iter(open.map(describe).map(Remark::task));
+    let (accepted, clients) = (
+        RunInputs::of_run(state).accepted,
+        fact::<UnlistedClients>(state),
+    );
+    let plugins = fact::<PluginFiles>(state).map_or_default(|it| it.0);
+    for it in clients.map(|it| it.0).into_iter().chain(plugins) {
+        if !Verdict::of(std::slice::from_ref(&it), &accepted).is_passed() {
+            tasks.push(Remark::task(format!("{}; {}", it.message, it.hint)));
+        }
+    }
+    tasks
 }
 
 /// Says why a run that has ended is no success.
@@ -45,7 +58,7 @@ pub(super) fn find_flaw(plan: &ExecutionPlan, state: &State) -> Option<&'static 
     {
         Some("clients lack a mount, a write or an address")
     } else if clients.is_some_and(|it| !it.problems.is_empty())
-        && !is_accepted(state, "cluster-clients")
+        && !is_accepted(state, FoundClients::CHECK)
     {
         Some("some clients are less healthy than before")
     } else {

@@ -101,6 +101,7 @@ pub const SHARED: &[Case] = cases![
     own_volume::deployment_moves_to_the_release_beside_it,
     own_volume::full_release_on_an_existing_pvc_moves_to_one_voter,
     platform::full_platform_behaviour,
+    plugins::full_issuer_stays_and_plugin_that_followers_lack_is_named,
     repair::damaged_store_and_two_lost_disks_are_repaired,
     repair::full_old_values_are_named_and_repaired_also_after_a_restart,
     repair::full_old_replicas_seal_and_tag_are_named_and_repaired,

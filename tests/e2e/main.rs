@@ -38,6 +38,7 @@ mod other_systems;
 mod own_volume;
 mod pipeline;
 mod platform;
+mod plugins;
 mod reading_client;
 mod release;
 mod released;

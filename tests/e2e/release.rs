@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use crate::api::{Api, pods, runtime};
 use crate::cluster::{Cluster, cluster, wait_for};
 use crate::helm::remove_global_objects;
+use crate::operator::CommandOutput;
 
 /// Properties of a release.
 #[derive(Clone, Copy)]
@@ -221,6 +222,23 @@ impl Release {
             "contexts": [{"name": context, "context": {"cluster": "it", "user": "operator"}}],
         });
         std::fs::write(self.kubeconfig(), own.to_string()).unwrap();
+    }
+
+    /// Runs a command with consent, while the operator may list no pods of other namespaces.
+    pub fn run_without_right_to_list_clients(&self, args: &[&str]) -> CommandOutput {
+        let role = format!("clusterrole/baoctl-{}", self.namespace);
+        let rules = cluster().kubectl(&["get", &role, "-ojsonpath={.rules}"]);
+        let rules: Vec<Value> = serde_json::from_str(&rules).unwrap();
+        let set = |rules: Vec<&Value>| {
+            let patch = json!({"rules": rules}).to_string();
+            cluster().kubectl(&["patch", &role, "--type=merge", "-p", &patch]);
+        };
+        set(Vec::from_iter(
+            rules.iter().filter(|it| it["resources"][0] != "pods"),
+        ));
+        let output = self.run(&self.with_consent(args));
+        set(rules.iter().collect());
+        output
     }
 
     /// Expects that a server is unsealed on Raft, with the source's data and identity.

@@ -14,25 +14,20 @@ fn find_leader(release: &Release) -> Option<String> {
     members.find(|it| release.health_status(it) == Some(200))
 }
 
-#[track_caller]
-fn expect_words(release: &Release, command: &str, code: i32, words: &[&str]) -> String {
-    let text = release.run(&[command]).expect(code).text;
-    assert!(words.iter().all(|it| text.contains(it)), "{text}");
-    text
-}
-
 fn fill_audit_volume(release: &Release) {
     let leader = find_leader(release).unwrap();
     let fill = "cat /dev/zero >>/openbao/audit/audit.log || true";
     release.kubectl(&["exec", &leader, "--", "sh", "-c", fill]);
     let verdict = format!("not served: {leader} leads, but cannot write its audit log");
-    expect_words(release, "status", 0, &[&verdict, "/openbao/audit/"]);
+    release.expect_words(&["status"], 0, &[&verdict, "/openbao/audit/"]);
     let volume = format!("/openbao/audit/audit.log of {leader} has 0 % left");
-    let said = expect_words(release, "check", 5, &[&verdict, &volume, "baoctl repair"]);
+    let said = release.expect_words(&["check"], 5, &[&verdict, &volume, "baoctl repair"]);
     assert!(!said.contains("no member leads"), "{said}");
     run(release, &["repair"]);
     assert_ne!(find_leader(release).unwrap(), leader);
-    expect_words(release, "check", 0, &["clients are served"]);
+    release.expect_words(&["check"], 5, &["clients are served", &volume]);
+    let rotate = ": >/openbao/audit/audit.log";
+    release.kubectl(&["exec", &leader, "--", "sh", "-c", rotate]);
 }
 
 /// Keeps the members from changing their pods, as a webhook may, and lets another member lead.
@@ -58,7 +53,7 @@ fn freeze_labels(release: &Release) {
     });
     let stale =
         format!("Service openbao-active is for the leader, and leads to the standby {leader}");
-    expect_words(release, "check", 5, &[&stale, "Its log: "]);
+    release.expect_words(&["check"], 5, &[&stale, "Its log: "]);
     let kinds = "validatingadmissionpolicybinding,validatingadmissionpolicy";
     cluster().kubectl(&["delete", kinds, POLICY]);
     release.run(&["check"]).expect(0);
@@ -70,7 +65,16 @@ pub fn full_audit_volume_and_stale_label_of_the_leader_are_named() -> Figures {
         ..PLAIN
     };
     let release = Release::install("served", kind);
-    run(&release, &["migrate-raft", "--runbook=migrate-raft-direct"]);
+    let migrate = ["migrate-raft", "--runbook=migrate-raft-direct"];
+    let moved = release
+        .run_without_right_to_list_clients(&migrate)
+        .expect(1);
+    moved.expect_parity();
+    let tasks = moved.summary()["leftovers"].to_string();
+    assert!(
+        tasks.contains("no permission to list: ConfigMap, Pod"),
+        "{tasks}"
+    );
     fill_audit_volume(&release);
     freeze_labels(&release);
     Figures::default()

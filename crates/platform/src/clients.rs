@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Result;
 use baoctl_core::journal::Armed;
+use baoctl_core::model::Finding;
 
 /// The number of texts in [`name_some`].
 const NAMED: usize = 3;
@@ -76,6 +77,26 @@ pub struct FoundClients {
     pub forbidden: Vec<&'static str>,
     /// Systems that are not installed.
     pub absent: Vec<&'static str>,
+}
+
+impl FoundClients {
+    /// The check of the clients, and its name for `--accept`.
+    pub const CHECK: &'static str = "cluster-clients";
+
+    /// Says why clients may be missing; `None` if each kind was listed.
+    pub fn find_gap(&self) -> Option<Finding> {
+        let why = format!("no permission to list: {}", self.forbidden.join(", "));
+        (!self.forbidden.is_empty()).then(|| Self::describe_gap(why))
+    }
+
+    /// Describes a search that may have missed clients.
+    pub fn describe_gap(why: impl fmt::Display) -> Finding {
+        let check = Self::CHECK;
+        Finding::unchecked(check, format!("the clients of the server: {why}")).with_hint(format!(
+            "check those clients yourself. A migration that cannot list them ends with 1, unless it has \
+             --accept {check}. `baoctl docs rbac` has the rights"
+        ))
+    }
 }
 
 /// Finds the clients of the server, and tells how they are.

@@ -4,7 +4,8 @@ use itertools::Itertools;
 
 use super::prelude::*;
 use super::support::keys::current_keys;
-use baoctl_core::event::Event;
+use baoctl_checks::check::check_plugins;
+use baoctl_core::event::{Event, Findings};
 use baoctl_core::model::{CheckStatus, Finding};
 use baoctl_platform::SuspendedBy;
 
@@ -70,6 +71,18 @@ async fn find_answering(ctx: &Context) -> Vec<String> {
     answering
 }
 
+/// Tests the programs of registered plugins on each member: Raft has copied only their catalog.
+async fn check_plugin_files(ctx: &Context) -> Vec<Finding> {
+    let (mut found, members) = (Findings::default(), ctx.platform.members());
+    if members.len() > 1 {
+        // Only a server with a plugin directory needs the token.
+        let keys = current_keys(ctx).await;
+        let keys = keys.unwrap_or_else(|_| Keys::of_shares(Vec::new()));
+        check_plugins(ctx, &members, &keys, &mut found).await;
+    }
+    found.list
+}
+
 #[async_trait]
 impl Action for CheckGuardRails {
     fn title(&self, _: &Context) -> String {
@@ -84,7 +97,7 @@ impl Action for CheckGuardRails {
         ])
     }
 
-    /// A check that cannot be made is a warning: the migration is complete.
+    /// No finding stops the run: the migration is complete.
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         let or_warn = |id: &str, found: Result<Finding>| {
             found.unwrap_or_else(|error| Finding::unchecked(id, error))
@@ -102,6 +115,8 @@ impl Action for CheckGuardRails {
             Ok(found) => findings.extend(found),
             Err(error) => findings.push(or_warn("raft-release", Err(error.into()))),
         }
+        let plugins = check_plugin_files(ctx).await;
+        findings.extend(plugins.iter().cloned());
         for finding in &findings {
             ctx.observer.observe(&Event::Check(finding.clone()));
         }
@@ -112,7 +127,9 @@ impl Action for CheckGuardRails {
         };
         let jobs = ctx.platform.snapshot_jobs().await.ok();
         let jobs = jobs.filter(|it| !it.is_empty()).map(SnapshotJobs);
-        let evidence = Evidence::new(summary).with(&Checks(findings));
+        let evidence = Evidence::new(summary)
+            .with(&Checks(findings))
+            .with_optional((!plugins.is_empty()).then_some(PluginFiles(plugins)));
         Ok(Observation::Done(evidence.with_optional(jobs)))
     }
 

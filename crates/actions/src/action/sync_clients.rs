@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::prelude::*;
-use baoctl_platform::{Client, name_some};
+use baoctl_platform::{Client, FoundClients, name_some};
 
 /// See [`super::ActionSpec::ListClients`].
 pub struct ListClients;
@@ -17,6 +17,19 @@ const PAUSE: Duration = Duration::from_secs(2);
 /// A container that restarts again and again is ready in between.
 const STABLE: Duration = Duration::from_secs(15);
 const NONE: &str = "found no client of this server";
+/// Further searches for clients after an error that may pass.
+const REPEATS: usize = 3;
+
+async fn find_clients(ctx: &Context) -> baoctl_platform::Result<FoundClients> {
+    let mut repeats = 0..REPEATS;
+    loop {
+        match ctx.platform.find_clients().await {
+            Err(error) if error.is_transient() && repeats.next().is_some() => {}
+            found => return found,
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
 
 #[async_trait]
 impl Action for ListClients {
@@ -30,23 +43,22 @@ impl Action for ListClients {
         ])
     }
 
+    /// Clients that cannot be listed stop no migration, which may be a rescue. It ends as not verified.
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        // A client is no reason to stop a migration.
-        let found = match ctx.platform.find_clients().await {
-            Ok(found) => found,
-            Err(error) => {
-                let why = format!("cannot list the clients: {error}");
-                ctx.note(Level::Warn, why.clone());
-                return Ok(Observation::NotApplicable(why));
-            }
+        let (gap, clients) = match find_clients(ctx).await {
+            Ok(found) => (found.find_gap(), found.clients),
+            Err(error) => (Some(FoundClients::describe_gap(error)), Vec::new()),
         };
-        let clients = found.clients;
-        if clients.is_empty() {
+        let unhealthy = clients.iter().filter(|it| it.problem.is_some()).count();
+        let counted = (!clients.is_empty()).then(|| count_healthy(clients.len(), unhealthy));
+        let unlisted = gap.as_ref().map(|it| it.message.clone());
+        let summary = Vec::from_iter(counted.into_iter().chain(unlisted)).join("; ");
+        if summary.is_empty() {
             return Ok(Observation::NotApplicable(NONE.to_owned()));
         }
-        let unhealthy = clients.iter().filter(|it| it.problem.is_some()).count();
-        let summary = count_healthy(clients.len(), unhealthy);
-        let evidence = Evidence::new(summary).with(&KnownClients(clients));
+        let evidence = Evidence::new(summary)
+            .with_optional((!clients.is_empty()).then_some(KnownClients(clients)))
+            .with_optional(gap.map(UnlistedClients));
         Ok(Observation::Done(evidence))
     }
 

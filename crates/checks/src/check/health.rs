@@ -218,7 +218,8 @@ impl HealthCheck<'_> {
                 .check_mounts(&serving[0].0, &keys, data.namespaces, found)
                 .await;
             found.or_unknown(MOUNTS, asked);
-            super::next_start::check_plugins(ctx, &serving, &keys, found).await;
+            let names = Vec::from_iter(serving.iter().map(|it| it.0.clone()));
+            super::check_plugins(ctx, &names, &keys, found).await;
             let compared = self.check_audit(&serving, &keys, found).await;
             is_audit_loaded = found.or_unknown(audit::AUDIT, compared) == Some(true);
         }

@@ -4,7 +4,8 @@ mod files;
 
 use std::collections::BTreeMap;
 
-pub(super) use self::files::{check_files, check_plugins};
+pub(super) use self::files::check_files;
+pub use self::files::check_plugins;
 use super::Findings;
 use crate::context::{Context, Keys, Request, Result};
 use baoctl_bao::{AuditDevice, Node};

@@ -113,6 +113,7 @@ facts! {
     BackupJobs: "backup-jobs" from "run-backup-jobs",
     VerifiedBackups: "verified-backups" from "verify-backups",
     KnownClients: "known-clients" from "list-clients",
+    UnlistedClients: "unlisted-clients" from "list-clients",
     SyncedClients: "synced-clients" from "sync-clients",
     MatchingConfiguration: "matching-configuration" from "compare-configuration",
     CommandResult: "command-result" from "command",
@@ -147,6 +148,7 @@ facts! {
     SavedValues: "saved-values" from "save-values",
     UnchangedValues: "unchanged-values" from "save-values",
     SnapshotJobs: "snapshot-jobs" from "check-guard-rails",
+    PluginFiles: "plugin-files" from "check-guard-rails",
     InRepository: "in-repository" from "write-repository",
     KeptSnapshot: "kept-snapshot" from "keep-snapshot",
     Achievement: "achievement" from "roll-members` or `activate-keys",
@@ -609,7 +611,15 @@ pub struct VerifiedBackups {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownClients(pub Vec<Client>);
 
-/// What became of them with the new cluster.
+/// The reason why that list may lack clients.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct UnlistedClients(pub Finding);
+
+/// The findings on the programs of registered plugins, on each member of the new cluster.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct PluginFiles(pub Vec<Finding>);
+
+/// What became of the clients with the new cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyncedClients {
     /// How many are healthy, and who failed.

@@ -3,18 +3,18 @@
 use super::{GROUP, fail, pass, warn};
 use crate::KubernetesPlatform;
 use crate::clients::unsealers::UNSEALS;
-use baoctl_core::model::Finding;
+use baoctl_core::model::{CheckStatus, Finding};
 use baoctl_platform::{Client, FoundClients, name_some};
 
-/// Returns two findings: on clients that would reach sealed members, and on unsealers.
-pub(crate) async fn check_clients(platform: &KubernetesPlatform) -> (Finding, Finding) {
+/// Returns the findings on the clients, and that on unsealers.
+pub(crate) async fn check_clients(platform: &KubernetesPlatform) -> (Vec<Finding>, Finding) {
     match platform.search_clients().await {
         Ok((found, unsealers)) => (
-            check_addresses(&found, &platform.layout.set),
+            judge_clients(&found, &platform.layout.set),
             check_unsealers(&unsealers, found.forbidden.contains(&"Pod")),
         ),
         Err(error) => (
-            Finding::unchecked(GROUP, &error),
+            vec![FoundClients::describe_gap(&error)],
             Finding::unchecked(GROUP, &error),
         ),
     }
@@ -40,6 +40,13 @@ fn check_unsealers(unsealers: &[Client], is_forbidden: bool) -> Finding {
     pass("found no workload that unseals the server")
 }
 
+/// Judges the clients that were found, and says if others may be missing.
+fn judge_clients(found: &FoundClients, set: &str) -> Vec<Finding> {
+    let (judged, gap) = (check_addresses(found, set), found.find_gap());
+    let judged = Some(judged).filter(|it| gap.is_none() || it.status != CheckStatus::Pass);
+    judged.into_iter().chain(gap).collect()
+}
+
 /// The probe keeps the pod of a sealed member ready, so only `-active` leaves it out.
 fn check_addresses(found: &FoundClients, set: &str) -> Finding {
     let (all, ui) = (found.clients.len(), format!("{set}-ui"));
@@ -60,11 +67,6 @@ fn check_addresses(found: &FoundClients, set: &str) -> Finding {
             ),
         );
     }
-    if !found.forbidden.is_empty() {
-        let why = format!("no permission to list: {}", found.forbidden.join(", "));
-        let hint = "grant it (see `baoctl docs rbac`), or check the clients of the server by hand";
-        return Finding::unchecked(GROUP, why).with_hint(hint);
-    }
     let mut message =
         format!("{all} clients found, none with an address that reaches sealed members");
     if !found.absent.is_empty() {
@@ -76,7 +78,6 @@ fn check_addresses(found: &FoundClients, set: &str) -> Finding {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use baoctl_core::model::CheckStatus;
 
     #[test]
     fn clients_of_services_with_sealed_members_are_named() {
@@ -93,14 +94,16 @@ mod tests {
                 forbidden: forbidden.to_vec(),
                 ..FoundClients::default()
             };
-            check_addresses(&found, "bao")
+            judge_clients(&found, "bao")
         };
         let well = client("a", "bao-active");
         let found = check(std::slice::from_ref(&well), &[]);
-        assert_eq!(found.status, CheckStatus::Pass);
+        assert!(matches!(&found[..], [it] if it.status == CheckStatus::Pass));
         let found = check(&[], &["Pod"]);
-        assert_eq!(found.message, "not checked: no permission to list: Pod");
-        let found = check(&[well, client("b", "bao"), client("c", "bao-ui")], &[]);
+        assert!(matches!(&found[..], [it] if it.message.ends_with("no permission to list: Pod")));
+        let all = [well, client("b", "bao"), client("c", "bao-ui")];
+        let [found, gap] = check(&all, &["ConfigMap"]).try_into().unwrap();
+        assert_eq!(gap.status, CheckStatus::Unchecked);
         assert_eq!(found.status, CheckStatus::Warn);
         assert!(
             found.message.starts_with("2 of 3 clients"),

@@ -31,7 +31,7 @@ use crate::KubernetesPlatform;
 use crate::secrets::mounts::containers_with_fixed_key;
 use baoctl_core::event::Findings;
 use baoctl_core::model::Finding;
-use baoctl_platform::{Result, ServerChange, Servers};
+use baoctl_platform::{FoundClients, Result, ServerChange, Servers};
 
 /// Makes every check. One that fails is a finding too, and does not prevent the others.
 ///
@@ -83,7 +83,9 @@ pub(crate) async fn inspect_release(
     found.add_result("cluster-nodes", check_nodes(platform, &set).await);
     found.add_all("cluster-followers", check_followers(platform, &set).await);
     found.add_result("cluster-admission", check_admission(platform, &set).await);
-    found.add_as("cluster-clients", clients);
+    for finding in clients {
+        found.add_as(FoundClients::CHECK, finding);
+    }
     Ok(found.list)
 }
 

@@ -61,6 +61,7 @@ server:
   extraContainers: null
   volumes: []
   volumeMounts: []
+  extraVolumeClaimTemplates: []
 
   affinity: |
     podAntiAffinity:

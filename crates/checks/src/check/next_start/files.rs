@@ -4,7 +4,6 @@ use serde_json::Value;
 
 use crate::check::Findings;
 use crate::context::{Context, Keys, Result};
-use baoctl_bao::SealStatus;
 use baoctl_platform::start_inputs::list_read;
 
 const FILES: &str = "server-files";
@@ -43,14 +42,9 @@ pub(in crate::check) async fn check_files(ctx: &Context, members: &[String], fou
 }
 
 /// Fails for each of these members that lacks a registered plugin. Only a leader runs one, so no request shows that.
-pub(in crate::check) async fn check_plugins(
-    ctx: &Context,
-    members: &[(String, SealStatus)],
-    keys: &Keys,
-    found: &mut Findings,
-) {
+pub async fn check_plugins(ctx: &Context, members: &[String], keys: &Keys, found: &mut Findings) {
     let mut catalog = None;
-    for (member, _) in members {
+    for member in members {
         let lacking = async {
             let config = ctx.platform.settings().read_next_config(member).await?;
             let Some(directory) = config.text("plugin_directory") else {

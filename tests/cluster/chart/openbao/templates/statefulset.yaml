@@ -242,3 +242,6 @@ spec:
     {{- if $server.auditStorage.enabled }}
     {{- include "openbao.claim" (dict "name" "audit" "storage" $server.auditStorage) | nindent 4 }}
     {{- end }}
+    {{- with $server.extraVolumeClaimTemplates }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
