@@ -634,18 +634,57 @@ pub fn full_flux_serves_the_address_in_git() -> Figures {
     }
 }
 
-/// Flux is resumed by hand, and Git still has the values from before the move.
+/// A policy for all pods, beside which `land` writes one for the members.
+const DENY_EGRESS: &str = "---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: deny-egress
+  namespace: e2e-flux-guard
+spec:
+  podSelector: {}
+  policyTypes: [Egress]
+";
+
+/// After the landing, Flux gets the commit from before the move. Nothing enforces its policies here.
 pub fn full_flux_cannot_deploy_the_old_values() -> Figures {
     let platform = Platform::install_flux_only("flux-guard");
     let release = &platform.release;
-    crate::rolling::run(release, &["migrate-raft", "--runbook=migrate-raft-direct"]);
+    let objects = platform.root().join("infrastructure/openbao/objects.yaml");
+    let text = std::fs::read_to_string(&objects).unwrap();
+    std::fs::write(objects, text + DENY_EGRESS).unwrap();
+    platform.git(&["commit", "--quiet", "--all", "--message=deny"]);
+    platform.publish();
+    wait_for("the policy", || {
+        platform.get("networkpolicy/deny-egress").is_object()
+    });
+    let repository = format!("--repo={}", platform.root().display());
+    let migrate = ["migrate-raft", "--runbook=migrate-raft-direct", &repository];
+    crate::rolling::run(release, &migrate);
+    platform.merge();
+    platform.publish();
+    crate::rolling::run(release, &["land", "--watch=5s", &repository]);
+    platform.await_ready();
+
     let (pods, client) = (list_pods(release), Client::start(release));
-    let resume = r#"--patch={"spec": {"suspend": false}}"#;
-    release.kubectl(&["patch", "helmrelease/openbao", "--type=merge", resume]);
+    platform.git(&["revert", "--no-edit", "HEAD"]);
+    platform.publish();
     wait_for("the refusal", || {
         let status = platform.get("helmrelease/openbao")["status"].to_string();
-        status.contains(OTHER_STORAGE) && status.contains("Stalled")
+        status.contains(OTHER_STORAGE) && status.contains("UpgradeFailed")
     });
+    let (fails, closed) = ("HelmRelease openbao fails", "between the members, ");
+    let said = release.expect_words(&["check"], 5, &[fails, "give Flux the commit"]);
+    assert!(!said.contains(closed), "{said}");
+    // The old commit has taken the rule for ingress out of its own policy, and pruned nothing.
+    release.kubectl(&["get", "networkpolicy", "openbao-members-egress"]);
+    release.kubectl(&["delete", "networkpolicy", "baoctl-openbao"]);
+    release.expect_words(&["check"], 5, &[closed, "8201"]);
+
+    platform.git(&["revert", "--no-edit", "HEAD"]);
+    platform.publish();
+    platform.await_ready();
+    release.run(&["check"]).expect(0);
     assert_eq!(list_pods(release), pods);
     let gap = client.end_without_errors();
     release.verify();
