@@ -154,6 +154,17 @@ impl Release {
         text
     }
 
+    /// Expects that a check could not be made and none fails, and that the offered flag passes. Returns that flag.
+    #[track_caller]
+    pub fn check_in_part(&self, args: &[&str]) -> String {
+        let offer = "to pass without the checks that were not made, add --accept ";
+        let said = self.expect_words(args, 5, &[offer]);
+        let checks = said.split(offer).nth(1).unwrap().lines().next().unwrap();
+        let flag = format!("--accept={}", checks.trim_matches('\''));
+        self.run(&[args, &[&flag]].concat()).expect(0);
+        flag
+    }
+
     /// Runs a command with consent that stops after a failure in the outage, as it would at a terminal.
     pub fn run_without_rollback(&self, command: &[&str]) -> CommandOutput {
         self.run(&self.with_consent(&[command, &["--no-rollback"]].concat()))

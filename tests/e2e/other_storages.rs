@@ -49,11 +49,10 @@ pub fn full_two_servers_on_postgresql_move_and_roll_back() -> Figures {
     database.query("drop function noise cascade; delete from openbao_kv_store where key = 'noise'");
     roll_back(&release, "postgresql", &["rollback"]);
     // The followers' PVCs stay, without pods.
-    let text = release.run(&["check", "--source=vault"]).expect(0).text;
-    assert!(
-        text.contains("cannot read the volume of openbao-1"),
-        "{text}"
-    );
+    let check = ["check", "--source=vault"];
+    let accept = release.check_in_part(&check);
+    let unread = ["cannot read the volume of openbao-1"];
+    let text = release.expect_words(&[&check[..], &[&accept]].concat(), 0, &unread);
     assert!(!text.contains("no member has any data"), "{text}");
 
     let figures = move_with_client(&release, &migrate);

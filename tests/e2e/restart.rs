@@ -119,6 +119,8 @@ pub fn full_members_without_their_stores_are_named_and_never_healthy() -> Figure
         .as_str()
         .unwrap()
         .clone_into(&mut release.token);
+    // A follower whose hook has given it the old share never joins.
+    release.kubectl(&["delete", "pod", &release.member(1), &release.member(2)]);
     await_serving(&release);
     let beside = "whether clients get their data: the volume also has data of raft storage in /openbao/data,";
     check(&release, 5, &[beside, "--accept data-other-store"]);

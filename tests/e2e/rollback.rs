@@ -191,8 +191,11 @@ pub fn full_image_without_shell_moves_and_is_cleaned_up() -> Figures {
     let refused = release.run(&["check"]).expect(5);
     assert!(refused.text.contains("--helper-image"), "{}", refused.text);
     release.kind = kind;
-    release.run(&["check"]).expect(0);
+    // `check` starts no helper pod.
+    let flag = release.check_in_part(&["check"]);
+    assert!(flag.contains("data-entries"), "{flag}");
     migrate(&release, &MIGRATE);
+    release.check_in_part(&["check"]);
     let clean = ["cleanup", "--grace", "0s"];
     release.run(&release.with_consent(&clean)).expect(0);
     release.verify();
