@@ -20,14 +20,16 @@ const NONE: &str = "found no client of this server";
 /// Further searches for clients after an error that may pass.
 const REPEATS: usize = 3;
 
-async fn find_clients(ctx: &Context) -> baoctl_platform::Result<FoundClients> {
+/// Searches for clients. The outer error is that of a platform that is away, which the run can outlast.
+async fn find_clients(ctx: &Context) -> Result<baoctl_platform::Result<FoundClients>> {
     let mut repeats = 0..REPEATS;
     loop {
         match ctx.platform.find_clients().await {
             Err(error) if error.is_transient() && repeats.next().is_some() => {}
-            found => return found,
+            found => return Ok(found),
         }
         tokio::time::sleep(PAUSE).await;
+        ctx.platform.release().await?;
     }
 }
 
@@ -45,7 +47,7 @@ impl Action for ListClients {
 
     /// Clients that cannot be listed stop no migration, which may be a rescue. It ends as not verified.
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        let (gap, clients) = match find_clients(ctx).await {
+        let (gap, clients) = match find_clients(ctx).await? {
             Ok(found) => (found.find_gap(), found.clients),
             Err(error) => (Some(FoundClients::describe_gap(error)), Vec::new()),
         };
