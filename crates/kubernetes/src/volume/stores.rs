@@ -19,7 +19,7 @@ use baoctl_storage::data_dir::is_foreign_lock;
 use baoctl_storage::{DigestList, SourceState};
 
 const LIST_STORES: &str = include_str!("scripts/list_stores.sh");
-const FIND_KEYRING: &str = include_str!("scripts/find_keyring.sh");
+pub(super) const FIND_KEYRING: &str = include_str!("scripts/find_keyring.sh");
 
 fn parse_store(line: &str) -> Option<FoundStore> {
     let (name, directory) = line.split_once(' ')?;

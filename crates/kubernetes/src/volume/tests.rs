@@ -634,3 +634,22 @@ fn pebbledb_store_that_changes_is_copied_again() {
         );
     }
 }
+
+#[test]
+fn keyring_is_found_among_zero_bytes_and_assumed_in_a_table() {
+    for programs in programs() {
+        for (name, bytes, printed) in [
+            ("vault.db", "\0\0core/keyring\0", ""),
+            ("vault.db", "\0\0config\0", "none\n"),
+            ("000002.log", "\0core/keyring", ""),
+            ("000002.log", "", "none\n"),
+            ("000004.sst", "", ""),
+        ] {
+            let store = tempfile::tempdir().unwrap();
+            fs::write(store.path().join(name), bytes).unwrap();
+            let directory = store.path().to_str().unwrap();
+            let (_, output) = programs.run(stores::FIND_KEYRING, &[directory], b"");
+            assert_eq!(output, printed.as_bytes(), "{name}: {bytes:?}");
+        }
+    }
+}
