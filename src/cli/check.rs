@@ -2,11 +2,13 @@
 
 mod health;
 mod preflight;
+mod stopped;
 
 use std::sync::Arc;
 
 use self::health::check_health;
 use self::preflight::check_before_run;
+use self::stopped::check_stopped;
 use super::args::{OutputArgs, RepositoryArgs, RunbookArgs, SnapshotArgs, add_cluster_id};
 use super::keys::KeysArgs;
 use super::offline::{OfflineWork, find_work};
@@ -88,10 +90,8 @@ fn choose_runbook(args: &mut Args) -> Result<Loaded> {
 }
 
 pub(super) async fn run(mut args: Args) -> Result<Exit> {
+    args.keys.show_in_commands()?;
     let work = Box::pin(find_work(&args.target, &args.output)).await?;
-    if matches!(work, OfflineWork::Nothing) {
-        return Ok(Exit::Done);
-    }
     let is_named = args.runbook.runbook.is_some();
     let runbook = choose_runbook(&mut args)?;
     args.target.vault = args.vault;
@@ -119,6 +119,16 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     let mut session = RunSession::new(target, runbook.clone(), Mode::DryRun, options);
     session.options.inputs = args.runbook.add_to(session.options.inputs);
     session.replace_refused_token().await;
+    if matches!(work, OfflineWork::Nothing) {
+        let output = args.output.open_in_detail();
+        let ctx = session.create_context(output.observer());
+        return Box::pin(check_stopped(
+            (&session.target, &chain),
+            ctx,
+            args.skip_entries,
+        ))
+        .await;
+    }
     let mut unshown = session.create_context(Arc::new(Fanout::default()));
     unshown.inputs.history.clone_from(&history);
     unshown.observe_auto_seal().await;

@@ -156,7 +156,10 @@ enum Command {
 pub fn main() -> ExitCode {
     let started_at = jiff::Timestamp::now();
     let code = run_command_line();
-    if code != ExitCode::SUCCESS {
+    if ![Exit::Done, Exit::NeedsEdit]
+        .iter()
+        .any(|it| code == it.code().into())
+    {
         refused::record(started_at);
     }
     code

@@ -100,11 +100,19 @@ impl KeysArgs {
         } else {
             self.read(status).await?
         };
-        let file = self.lasting_file();
-        own.keys = keys.filter(|_| file.is_none());
+        own.keys = keys.filter(|_| self.lasting_file().is_none());
         own.cli_token = CliToken::find();
+        self.name_in(own)
+    }
+
+    /// Lets the commands that are printed before the keys are read name the same ones.
+    pub(super) fn show_in_commands(&self) -> Result<()> {
+        self.name_in(RunOptions::default()).map(drop)
+    }
+
+    fn name_in(&self, mut own: RunOptions) -> Result<RunOptions> {
         own.inputs.keys_flag = self.flag_to_repeat().map(str::to_owned);
-        own.inputs.keys_file = absolute("--keys-file", file)?;
+        own.inputs.keys_file = absolute("--keys-file", self.lasting_file())?;
         own.show_in_commands();
         Ok(own)
     }

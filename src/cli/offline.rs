@@ -87,6 +87,10 @@ impl JudgedVolume {
         )))
     }
 
+    const fn is_unswitched(&self) -> bool {
+        matches!(self.next_start, NextStart::Unswitched { .. })
+    }
+
     fn describe(&self) -> String {
         self.next_start.describe(&self.state.directory)
     }
@@ -114,7 +118,7 @@ impl JudgedVolume {
             }
             NextStart::Blocked { .. } => next.push(format!("{command}    # after that")),
             NextStart::InFiles { .. } => next.push("migrate-raft".to_owned()),
-            NextStart::Unswitched => {
+            NextStart::Unswitched { .. } => {
                 let change = self.platform.describe_missing_switch();
                 if let Some(change) = change.or_exit(Exit::Failed, &["baoctl docs containers"])? {
                     show(output, Level::Warn, change);
@@ -179,6 +183,22 @@ pub(super) async fn prepare_migration(
             show(output, Level::Info, kept);
         }
     }
+    // A server must not start on them. And once clients have changed the store, no comparison shows that it is the later one.
+    if let NextStart::OnRaft {
+        has_open_files: true,
+    }
+    | NextStart::Unswitched {
+        has_open_files: true,
+    } = volume.next_start
+        && let Some(writable) = writable
+    {
+        let lock = own_lock::encode_lock_of(Uuid::now_v7());
+        writable
+            .close_files(&lock, &armed)
+            .or_exit(Exit::Failed, &next)?;
+        let closed = "the Raft store counts: the old files get the migration lock core/_migration";
+        show(output, Level::Info, closed.to_owned());
+    }
     match volume.next_start {
         NextStart::InFiles { .. } => {
             volume
@@ -193,24 +213,10 @@ pub(super) async fn prepare_migration(
             }
             Ok(OfflineWork::Start)
         }
-        NextStart::OnRaft { has_open_files } => {
-            // Once clients have changed the store, no comparison shows that it is the later one.
-            if let Some(writable) = writable.filter(|_| has_open_files) {
-                let lock = own_lock::encode_lock_of(Uuid::now_v7());
-                writable
-                    .close_files(&lock, &armed)
-                    .or_exit(Exit::Failed, &next)?;
-                let closed =
-                    "the Raft store counts: the old files get the migration lock core/_migration";
-                show(output, Level::Info, closed.to_owned());
-            }
-            Ok(volume.report_no_work(output))
-        }
-        NextStart::New => Ok(volume.report_no_work(output)),
-        NextStart::Unswitched | NextStart::Blocked { .. } => {
+        NextStart::OnRaft { .. } | NextStart::New => Ok(volume.report_no_work(output)),
+        NextStart::Unswitched { .. } | NextStart::Blocked { .. } => {
             let given_up = volume.ctx.inputs.given_up_storage.clone();
-            if let Some(writable) = writable.filter(|_| volume.next_start == NextStart::Unswitched)
-            {
+            if let Some(writable) = writable.filter(|_| volume.is_unswitched()) {
                 writable
                     .repeat_switch(&armed)
                     .or_exit(Exit::Failed, &next)?;
@@ -239,7 +245,7 @@ pub(super) async fn check_resume(flags: &TargetArgs, output: &OutputArgs) -> Res
         !it.state.is_rolling_back() && it.state.results_of("write-store").next().is_some()
     });
     // The end of the run names that change.
-    let awaits_operator = volume.next_start == NextStart::Unswitched && volume.state.is_manual;
+    let awaits_operator = volume.is_unswitched() && volume.state.is_manual;
     if has_placed && !volume.next_start.would_serve() && !awaits_operator {
         return volume.refuse(output, "migrate-raft");
     }

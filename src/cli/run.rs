@@ -66,6 +66,7 @@ impl StartArgs {
     /// Starts a migration. With `--config` it continues one that is unfinished, and skips one that is done.
     pub(super) async fn start_migration(self, kind: RunKind, mut own: RunInputs) -> Result<Exit> {
         let (output, given_up) = (&self.run.output, own.given_up_storage.clone());
+        self.run.keys.show_in_commands()?;
         // Those files are out of the way before the run starts.
         own.given_up_storage.take_if(|it| it == FILE_ASIDE);
         match Box::pin(prepare_migration(

@@ -232,8 +232,11 @@ fn three_machines_become_one_cluster_and_return_byte_for_byte() {
         machines.machines[0].shell(&format!("{LOG_IN}\n{call}"));
     };
     oidc("write", "role/app key=default");
+    let edit = |script| machines.machines[0].shell(script);
+    edit(r#"sed -i '1i api_addr = "https://bao-1:8200"' /etc/openbao/openbao.hcl"#);
     let refusal = ["server-issuer", "each election changes that"];
     assert_ends(&machines.command(&["migrate-raft"]), 5, &refusal);
+    edit("sed -i 1d /etc/openbao/openbao.hcl");
     oidc("delete", "role/app");
     machines.machines[0].shell(&format!(
         "{LOG_IN}\nhead -c 900000 /dev/urandom | base64 | bao write -address=https://127.0.0.1:8200 cubbyhole/large value=-"

@@ -197,7 +197,7 @@ fn data_moves_under_2_7_and_each_repetition_changes_nothing() {
         .expect_code(0)
         .expect_words(&words);
     let moved = volume.read_all();
-    for command in [&MIGRATE[..], &["migrate-raft"], &["check"]] {
+    for command in [&MIGRATE[..], &["migrate-raft"]] {
         volume.run(command).expect_code(0).expect_words(&[NOTHING]);
     }
     assert!(volume.read_all() == moved);
@@ -381,7 +381,7 @@ fn variable_is_changed_by_hand_and_its_seal_key_stays_off_the_volume() {
     );
     drop(volume.serve(NEW, "raft"));
 
-    let output = volume.run(&["rollback", "migrate-raft", "--yes", "--lose-writes"]);
+    let output = volume.run(&["rollback", "--yes", "--lose-writes"]);
     let words = ["+storage \"file\"", WRITE_FILE];
     output.expect_code(11).expect_words(&words);
     fs::write(volume.config(), old).unwrap();

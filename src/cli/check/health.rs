@@ -132,7 +132,7 @@ async fn check_entries(
 }
 
 /// Locks the target's only scratch server; `None` if a run may be using it.
-fn lock_scratch_server(target: &OpenTarget, chain: &Chain) -> Option<File> {
+pub(super) fn lock_scratch_server(target: &OpenTarget, chain: &Chain) -> Option<File> {
     let newest = chain.runs.last();
     let has_remote_run = newest.is_some_and(|it| it.newer_copy.is_some() && !it.has_ended());
     (!has_remote_run).then(|| lock_run_dir(target).ok())?

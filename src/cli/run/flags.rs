@@ -12,7 +12,7 @@ use crate::session::{Exit, OpenTarget, Result, RunOptions};
 #[derive(Debug, Clone, Args)]
 pub struct RunArgs {
     #[command(flatten)]
-    keys: KeysArgs,
+    pub(super) keys: KeysArgs,
     /// Answer yes to questions, but not to those that ask you to type a name
     #[arg(short, long)]
     yes: bool,

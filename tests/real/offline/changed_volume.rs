@@ -119,13 +119,37 @@ fn store_that_the_server_has_left_for_its_files_is_compared() {
 fn store_that_was_moved_by_hand_counts_also_after_clients_have_changed_it() {
     let (volume, old) = Volume::moved_by_hand();
     let on_raft = volume.read_config();
-    volume.run(&["check"]).expect_code(0);
+    volume.run(&["check", "--skip-entries"]).expect_code(0);
     volume.migrate(&[]).expect_code(0).expect_words(&[NOTHING]);
     volume.write_config(&old);
     volume.assert_no_start(OLD);
     volume.write_config(&on_raft);
     assert_eq!(volume.ask("raft", "DELETE", "sys/mounts/legacy"), 204);
     volume.migrate(&[]).expect_code(0).expect_words(&[NOTHING]);
+}
+
+#[test]
+fn files_whose_writes_are_given_up_are_locked_before_the_configuration_changes() {
+    let (volume, old) = Volume::moved_by_hand();
+    let on_raft = volume.read_config();
+    volume.write_config(&old);
+    volume.migrate(&["--lose-writes-of=file"]).expect_code(11);
+    volume.assert_no_start(OLD);
+    volume.write_config(&on_raft);
+    volume.migrate(&[]).expect_code(0).expect_words(&[NOTHING]);
+    assert_eq!(volume.ask("raft", "GET", "legacy/on-raft"), 200);
+}
+
+#[test]
+fn lock_that_a_cleanup_has_left_behind_the_fence_is_no_entry() {
+    let volume = Volume::stopped(&[]);
+    volume.change("tar -cf ../before.tar .");
+    volume.migrate(&[]).expect_code(0);
+    assert_eq!(volume.ask("raft", "PUT", LATER), 204);
+    volume.run(&CLEAN_UP).expect_code(0);
+    volume.change("rm -f audit auth core logical sys; tar -xf ../before.tar");
+    volume.migrate(&[]).expect_code(0).expect_words(&[NOTHING]);
+    assert_eq!(volume.ask("raft", "GET", LATER), 200);
 }
 
 #[test]
@@ -211,10 +235,11 @@ fn lost_store_is_named_and_only_a_flag_moves_the_old_files_again() {
     let volume = Volume::moved();
     assert_eq!(volume.ask("raft", "PUT", LATER), 204);
     volume.change("rm vault.db");
+    let again = format!("--keys-file {}", volume.keys_file());
     volume
-        .migrate(&[])
+        .migrate_with_keys()
         .expect_code(5)
-        .expect_words(&["is gone", "snapshot", ASKS]);
+        .expect_words(&["is gone", "snapshot", ASKS, &again]);
     volume.run(&["rollback", "--yes"]).expect_code(5);
     volume.run(&CLEAN_UP).expect_code(5);
     volume.change("rm -r raft .baoctl");
@@ -350,6 +375,52 @@ fn configuration_with_another_node_id_is_refused() {
 }
 
 #[test]
+fn check_tries_the_next_start_of_a_moved_volume() {
+    let volume = Volume::moved();
+    assert_eq!(volume.ask("raft", "PUT", LATER), 204);
+    let (config, keys) = (volume.read_config(), volume.keys_file());
+    let check = || volume.run(&["check", "--keys-file", &keys]);
+    check()
+        .expect_code(0)
+        .expect_words(&["the next start would serve"]);
+    let untried = volume.run(&["check"]);
+    untried
+        .expect_code(5)
+        .expect_words(&["no unseal was tried", "--skip-entries"]);
+    for (line, words) in [
+        ("log_level = \"loud\"\n".to_owned(), "loud"),
+        (
+            "plugin_directory = \"/gone\"\n".to_owned(),
+            "cannot read /gone",
+        ),
+        (
+            declare_log(&volume.data().join("sys/audit.log")),
+            "sys/audit.log",
+        ),
+    ] {
+        volume.write_config(&format!("{line}{config}"));
+        check()
+            .expect_code(5)
+            .expect_words(&["would not serve", words]);
+    }
+    let lines = config.lines().filter(|it| !it.starts_with("api_addr"));
+    volume.write_config(&Vec::from_iter(lines).join("\n"));
+    volume
+        .migrate(&[])
+        .expect_code(5)
+        .expect_words(&["api_addr"]);
+    volume.write_config(&config);
+    volume.change("dd if=/dev/zero of=raft/raft.db bs=8k count=1 conv=notrunc");
+    volume
+        .migrate(&[])
+        .expect_code(5)
+        .expect_words(&["move `raft/` off the volume"]);
+    volume.change("mv raft ..");
+    volume.migrate(&[]).expect_code(0);
+    assert_eq!(volume.ask("raft", "GET", LATER), 200);
+}
+
+#[test]
 fn old_configuration_that_returns_is_switched_again_or_named() {
     let volume = Volume::stopped(&[]);
     let old = volume.read_config();
@@ -413,6 +484,9 @@ fn moved_volume_needs_no_access_to_the_runs_of_another_user() {
     let output = CommandOutput::from(command.output().unwrap());
     fs::set_permissions(&runs, fs::Permissions::from_mode(0o700)).unwrap();
     output.expect_code(0).expect_words(&[NOTHING]);
+    volume.change("chmod 400 vault.db");
+    let output = CommandOutput::from(command.output().unwrap());
+    output.expect_code(5).expect_words(&["vault.db", "chown"]);
 }
 
 /// Returns the stanza of an audit device that writes this file.
@@ -493,6 +567,8 @@ fn mount_that_2_7_may_lack_needs_the_keys_or_a_flag() {
     volume
         .migrate(&["--accept=data-unread-mounts"])
         .expect_code(0);
+    let checked = volume.run(&["check", "--keys-file", &volume.keys_file()]);
+    checked.expect_code(5).expect_words(&["ldap"]);
 }
 
 #[test]

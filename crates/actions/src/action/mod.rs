@@ -101,7 +101,7 @@ pub use spec::{
 };
 pub use support::backup_test::{check_sealed_entries, verify_backup};
 pub use support::live_copy::copy_live_data;
-pub use support::next_start::check_next_start;
+pub use support::next_start::{check_first_start, check_next_start};
 pub use support::program::OUTPUT_DIRECTORY;
 pub use support::return_point::RETURN_POINT;
 pub use support::{

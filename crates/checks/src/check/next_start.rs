@@ -4,6 +4,8 @@ mod files;
 
 use std::collections::BTreeMap;
 
+use serde_json::Value;
+
 pub(super) use self::files::check_files;
 pub use self::files::check_plugins;
 use super::Findings;
@@ -11,7 +13,7 @@ use crate::context::{Context, Keys, Request, Result};
 use baoctl_bao::{AuditDevice, Node};
 use baoctl_core::model::{CheckStatus, Finding, fits_tag, parse_version, quote};
 use baoctl_platform::SealStage;
-use baoctl_platform::next_start::{FIND_UNWRITABLE, judge_logs, keep_files};
+use baoctl_platform::next_start::{FIND_UNWRITABLE, judge_logs, keep_files, list_written};
 
 /// Names a member whose restart would start another version. It fails for an older one.
 ///
@@ -87,6 +89,16 @@ pub(super) async fn check_logs(
         finding.message = format!("on {member}, {}", finding.message);
         findings.add(finding);
     }
+    Ok(())
+}
+
+/// Checks the files that the start of a stopped server reads and writes.
+pub async fn check_stopped_files(ctx: &Context, findings: &mut Findings) -> Result<()> {
+    let (member, settings) = (ctx.first()?, ctx.platform.settings());
+    check_files(ctx, std::slice::from_ref(&member), findings).await;
+    let logs = list_written(&settings.read_next_config(&member).await?, &Value::Null);
+    let unwritable = settings.run_as_server(&member, FIND_UNWRITABLE, &logs);
+    findings.add(judge_logs(&unwritable.await));
     Ok(())
 }
 

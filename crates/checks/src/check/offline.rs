@@ -18,7 +18,7 @@ pub enum NextStart {
     /// The Raft store has the data. `has_open_files` is true if a server would start on older files.
     OnRaft { has_open_files: bool },
     /// The Raft store has the data, and the configuration has file storage.
-    Unswitched,
+    Unswitched { has_open_files: bool },
     /// The server would start empty or outdated, or never lead. The text has the way on.
     Blocked {
         why: String,
@@ -31,7 +31,17 @@ impl NextStart {
     /// Reads the stores of the volume, and compares them where the fence does not decide.
     pub async fn judge(ctx: &Context, state: &OfflineState) -> Result<Self> {
         let shown = state.directory.display();
-        if let RaftStore::Unreadable(why) = &state.raft {
+        if let Some(file) = state
+            .denied_file
+            .as_ref()
+            .filter(|_| state.raft != RaftStore::Locked)
+        {
+            return Ok(block(format!(
+                "this user may not read and write {}. Run baoctl as the server's user. If this is that user, give it \
+                 the files in {shown} with `chown -R`",
+                file.display()
+            )));
+        } else if let RaftStore::Unreadable(why) = &state.raft {
             return Ok(block(format!(
                 "cannot read the Raft store: {why}. Put `vault.db` and `raft/` back from a backup, or take them out \
                  of {shown} and repeat the command"
@@ -56,7 +66,7 @@ impl NextStart {
             (Some(_), None) => judge_open_files(ctx, state).await,
             (None, _) => judge_without_files(ctx, state).await,
         }?;
-        if matches!(next, Self::OnRaft { .. } | Self::Unswitched)
+        if matches!(next, Self::OnRaft { .. } | Self::Unswitched { .. })
             && let Some(why) = find_panic_of_store(ctx).await
         {
             return Ok(block(why));
@@ -84,7 +94,7 @@ impl NextStart {
             Self::New => format!("{shown} has no data yet"),
             Self::InFiles { obstacle: None } => format!("the data in {shown} is in file storage"),
             Self::OnRaft { .. } => format!("the data in {shown} is on Raft already"),
-            Self::Unswitched => format!(
+            Self::Unswitched { .. } => format!(
                 "the data in {shown} is on Raft already, but the configuration still has file storage, on which the \
                  server must not start"
             ),
@@ -268,7 +278,7 @@ fn judge_configuration(state: &OfflineState, has_open_files: bool) -> NextStart 
         .as_ref()
         .is_some_and(|it| voters.contains(&it));
     if state.configured != Raft {
-        NextStart::Unswitched
+        NextStart::Unswitched { has_open_files }
     } else if let Some(voter) = voters.first().filter(|_| !is_voter) {
         let own = state
             .node_id
@@ -278,13 +288,18 @@ fn judge_configuration(state: &OfflineState, has_open_files: bool) -> NextStart 
             "the Raft store knows its server as {voter:?}, and with {own} the server would never lead. Write \
              `node_id = {voter:?}` into the storage stanza, and leave BAO_RAFT_NODE_ID unset"
         ))
-    } else if state.has_cluster_address {
-        NextStart::OnRaft { has_open_files }
+    } else if let Some(line) = state.missing_address {
+        block(format!(
+            "a server on Raft does not start without an address: write a line like `{line}` at the top of the \
+             configuration"
+        ))
+    } else if state.has_damaged_log {
+        block(format!(
+            "the Raft log in {} is damaged. Put `vault.db` and `raft/` back from a backup. Without one, move `raft/` \
+             off the volume: the server then starts with what `vault.db` has, which may lack the last writes",
+            state.directory.display()
+        ))
     } else {
-        block(
-            "a server on Raft does not start without `cluster_addr`: write `cluster_addr = \"https://127.0.0.1:8201\"` \
-             at the top of the configuration"
-                .to_owned(),
-        )
+        NextStart::OnRaft { has_open_files }
     }
 }

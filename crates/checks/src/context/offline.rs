@@ -70,7 +70,7 @@ impl Context {
     }
 
     /// Tells all later calls on this context whether an offline run has what opens the data.
-    pub(crate) fn set_offline_run(&self, needs_shares: bool) {
+    pub fn set_offline_run(&self, needs_shares: bool) {
         let lacks_keys = needs_shares && self.list_given_keys().is_empty();
         let fact = json!(OfflineRun { lacks_keys });
         self.add_facts([(OfflineRun::NAME.to_owned(), fact)].into());

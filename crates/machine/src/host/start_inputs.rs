@@ -42,7 +42,12 @@ impl StartInputs for HostPlatform {
         let next = self.configuration()?.parsed.path;
         let process = match &self.installation.runner {
             Runner::Unit(unit) => RunningServer::find_id(unit.read_main()?),
-            Runner::Container(_) | Runner::Offline(_) => None,
+            Runner::Container(_) => None,
+            // Any server that this process sees may be another one.
+            Runner::Offline(_) => {
+                let open = OpenStore::Configured;
+                return Ok(StorePlace { open, next });
+            }
         };
         let open = find_open_store(self, member, &next, process).await?;
         Ok(StorePlace { open, next })

@@ -49,7 +49,12 @@ pub struct OfflineState {
     pub is_manual: bool,
     /// The id that a server on Raft would have; `None` if it would make one up.
     pub node_id: Option<String>,
-    pub has_cluster_address: bool,
+    /// A setting without which no server starts on Raft, with a value for it.
+    pub missing_address: Option<&'static str>,
+    /// A file of the Raft store that this user may not read and write.
+    pub denied_file: Option<PathBuf>,
+    /// True if no server could open the Raft log.
+    pub has_damaged_log: bool,
 }
 
 impl OfflineState {

@@ -46,7 +46,7 @@ struct FileRecord {
 
 /// True if a top-level name does not belong to file storage.
 pub(super) fn is_foreign(top: &str) -> bool {
-    matches!(top, "vault.db" | "raft" | "lost+found")
+    matches!(top, "vault.db" | "raft" | "file-aside" | "lost+found")
         || top.starts_with("raft-aside-")
         || top.starts_with(".baoctl")
 }

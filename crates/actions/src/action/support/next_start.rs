@@ -1,11 +1,13 @@
 //! Tries for `check` what the members would load at their next start, as `restart` does.
 
-use super::change_trial::open_on_scratch;
+use super::change_trial::{open_on_scratch, start_on_copy};
 use super::opening::save_member;
 use super::rolling::await_spokesman;
-use super::trial::remove_scratch;
+use super::run_files::STORE_SNAPSHOT;
+use super::trial::{TrialData, convert_copy, remove_scratch};
 use crate::action::prelude::*;
-use baoctl_checks::check::HealthCheck;
+use baoctl_checks::check::{DECRYPTS, HealthCheck, SnapshotFile};
+use baoctl_core::event::Findings;
 use baoctl_core::files::remove_file;
 use baoctl_core::model::Finding;
 use baoctl_platform::ServerChange;
@@ -22,28 +24,91 @@ pub async fn check_next_start(
     changed: &[String],
     armed: Option<&Armed>,
 ) -> Result<Finding> {
-    let Some(armed) = armed else {
-        let why = "a run is unfinished, and may be using the scratch server";
-        return Ok(Finding::unchecked(NEXT_START, why).with_hint("check again after its end"));
-    };
-    let doing = "opening a harmless copy on a scratch server with the changed configuration";
-    ctx.note(Level::Info, doing);
     let save = async {
         let (member, keys) = (await_spokesman(ctx).await?, ctx.find_source_keys().await?);
         save_member(ctx, &member, &keys).await
     };
-    let finding = match save.await {
-        Ok(file) => {
-            let (copy, change) = (
-                (file.to_snapshot(), EntryFilter::Inert),
-                ServerChange::default(),
-            );
-            let opened = open_on_scratch(ctx, copy, &change, file.has_auto_seal(), armed).await;
-            let untried = changed.iter().filter(|it| is_left_out(it));
-            let untried =
-                untried.map(|it| format!("{it} was not tried: it acts outside the scratch server"));
-            judge(opened.map(|it| it.warnings.into_iter().chain(untried).collect()))
+    let open = async |file: SnapshotFile, armed: &Armed| {
+        let untried = changed.iter().filter(|it| is_left_out(it));
+        let untried =
+            untried.map(|it| format!("{it} was not tried: it acts outside the scratch server"));
+        let opened = open_copy(ctx, &file, armed).await;
+        judge(opened.map(|it| it.into_iter().chain(untried).collect()))
+    };
+    try_on_scratch(ctx, save, open, armed).await
+}
+
+/// Does the same for a server that does not run. Without its shares, the scratch server only starts.
+///
+/// With them it also checks each entry, and that this version has the plugin of each mount.
+pub async fn check_first_start(
+    ctx: &Context,
+    found: &mut Findings,
+    armed: Option<&Armed>,
+) -> Result<()> {
+    ctx.set_offline_run(true);
+    let (keys, version) = (
+        ctx.find_source_keys().await?,
+        ctx.platform.release().await?.version,
+    );
+    let save = async { save_member(ctx, &ctx.first()?, &keys).await };
+    let open = async |file: SnapshotFile, armed: &Armed| {
+        if let Ok(opened) = file.open(&keys) {
+            match file.require_contents(ctx, &opened.barrier, &version).await {
+                Ok((_, shown)) | Err(Error::Preflight { failed: shown, .. }) => {
+                    found.list.extend(shown)
+                }
+                Err(error) => found.add(Finding::unchecked(DECRYPTS, error)),
+            }
         }
+        if file.has_auto_seal() || !keys.shares.is_empty() {
+            return judge(open_copy(ctx, &file, armed).await);
+        }
+        let start = async {
+            let (data, copy) = (
+                TrialData::Snapshot(file.to_snapshot()),
+                ctx.file(STORE_SNAPSHOT),
+            );
+            convert_copy(ctx, data, None, EntryFilter::Inert, &copy).await?;
+            start_on_copy(ctx, &ServerChange::default(), false, armed).await
+        };
+        let why = "a server starts on a copy of the data, but no unseal was tried";
+        let hint = "give the shares with --keys-file. To do without that test, add --skip-entries";
+        match start.await {
+            Ok(_) => Finding::unchecked(NEXT_START, why).with_hint(hint),
+            Err(error) => judge(Err(error)),
+        }
+    };
+    let tried = try_on_scratch(ctx, save, open, armed).await?;
+    found.add(tried);
+    Ok(())
+}
+
+/// Returns the warnings of a scratch server that leads on the copy.
+async fn open_copy(ctx: &Context, file: &SnapshotFile, armed: &Armed) -> Result<Vec<String>> {
+    let (copy, change) = (
+        (file.to_snapshot(), EntryFilter::Inert),
+        ServerChange::default(),
+    );
+    let opened = open_on_scratch(ctx, copy, &change, file.has_auto_seal(), armed).await?;
+    Ok(opened.warnings)
+}
+
+/// Saves the data, lets `open` try it, and removes the copy and the scratch server.
+async fn try_on_scratch(
+    ctx: &Context,
+    save: impl Future<Output = Result<SnapshotFile>>,
+    open: impl AsyncFnOnce(SnapshotFile, &Armed) -> Finding,
+    armed: Option<&Armed>,
+) -> Result<Finding> {
+    let Some(armed) = armed else {
+        let why = "a run is unfinished, and may be using the scratch server";
+        return Ok(Finding::unchecked(NEXT_START, why).with_hint("check again after its end"));
+    };
+    let doing = "opening a harmless copy on a scratch server with the next configuration";
+    ctx.note(Level::Info, doing);
+    let finding = match save.await {
+        Ok(file) => open(file, armed).await,
         Err(error) => Finding::unchecked(NEXT_START, error),
     };
     remove_file(&ctx.file(CLUSTER_SNAPSHOT))?;
@@ -62,7 +127,7 @@ fn judge(opened: Result<Vec<String>>) -> Finding {
     match opened {
         Ok(warnings) if warnings.is_empty() => Finding::pass(
             NEXT_START,
-            "a server with the changed configuration opens a copy of the data",
+            "a server with the next configuration opens a copy of the data",
         ),
         Ok(warnings) => {
             let why = format!(
@@ -79,8 +144,8 @@ fn judge(opened: Result<Vec<String>>) -> Finding {
             | Error::Stuck { .. }),
         ) => Finding::fail(
             NEXT_START,
-            format!("a server with the changed configuration does not serve: {error}"),
-            "restart no member until you have corrected that change, or undone it",
+            format!("a server with the next configuration does not serve: {error}"),
+            "restart no member until you have corrected the configuration, or undone its change",
         ),
         Err(error) => Finding::unchecked(NEXT_START, error),
     }

@@ -95,18 +95,24 @@ pub(super) fn run_as_server(
     files: &[String],
 ) -> Result<String> {
     let unseen = || refused!("cannot find the server's process");
-    let (user, group) = server.setup.process.owner.ok_or_else(unseen)?;
+    let owner = server.setup.process.owner.ok_or_else(unseen);
     let (program, flags) = match &server.runner {
         _ if files.is_empty() => return Ok(String::new()),
-        Runner::Offline(_) => return Err(unseen()),
+        // This process has them.
+        Runner::Offline(_) => ("/usr/bin/env", vec!["PATH=/usr/bin:/bin".to_owned()]),
         Runner::Container(it) => {
+            let (user, group) = owner?;
             let user = format!("--user={user}:{group}");
-            (it.engine, ["exec".to_owned(), user, server.name.clone()])
+            (
+                it.engine,
+                vec!["exec".to_owned(), user, server.name.clone()],
+            )
         }
         Runner::Unit(unit) => {
+            let (user, group) = owner?;
             let [groups, root] = RunningServer::find_view(unit.read_main()?).ok_or_else(unseen)?;
             let user = format!("--userspec=+{user}:+{group}");
-            ("chroot", [user, format!("--groups={groups}"), root])
+            ("chroot", vec![user, format!("--groups={groups}"), root])
         }
     };
     let mut command = Command::new(program);

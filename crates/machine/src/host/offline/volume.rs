@@ -4,6 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use rustix::fs::{Access, access};
+use rustix::io::Errno;
 use uuid::Uuid;
 
 use super::WORK;
@@ -15,11 +17,12 @@ use baoctl_core::files;
 use baoctl_core::journal::Armed;
 use baoctl_core::model::StorageKind;
 use baoctl_platform::Result;
+use baoctl_platform::config::ApiAddress;
 use baoctl_platform::stores::offline::{OfflineState, OfflineVolume, RaftStore};
 use baoctl_storage::StoreLabel;
 use baoctl_storage::data_dir::{STORES, decode, is_foreign_lock, store_contents};
 use baoctl_storage::key::key_to_path;
-use baoctl_storage::raft_store::CLUSTER;
+use baoctl_storage::raft_store::{CLUSTER, read_transaction};
 
 const LOCK: &str = "core/_migration";
 
@@ -75,7 +78,21 @@ impl OfflineVolume for HostPlatform {
         let (place, is_fenced) = (fence::locate_files(&data), fence::is_raised(&data));
         let lock = files::read_if_exists(&place.join(LOCK))?;
         let address = read_variable("CLUSTER_ADDR").or(config.parsed.cluster_addr.clone());
+        let missing_address = if address.is_none() {
+            Some("cluster_addr = \"https://127.0.0.1:8201\"")
+        } else {
+            let is_missing = config.api_address(&self.installation) == ApiAddress::Missing;
+            is_missing.then_some("api_addr = \"http://127.0.0.1:8200\"")
+        };
+        let log = data.join(RAFT[1]).join("raft.db");
+        // A server takes an empty file for a new log.
+        let has_log = log.metadata().is_ok_and(|it| it.len() > 0);
+        let is_denied =
+            |it: &PathBuf| access(it, Access::READ_OK | Access::WRITE_OK) == Err(Errno::ACCESS);
         Ok(OfflineState {
+            missing_address,
+            has_damaged_log: has_log && read_transaction(&log).is_none(),
+            denied_file: [data.join(RAFT[0]), log].into_iter().find(is_denied),
             identity: read_identity(&place)?,
             files: find_files(place),
             second_files: find_files(data.join(fence::ASIDE)).filter(|_| !is_fenced),
@@ -86,7 +103,6 @@ impl OfflineVolume for HostPlatform {
             configured: config.parsed.kind()?,
             is_manual: self.is_manual(&config)?,
             node_id: read_variable("RAFT_NODE_ID").or(config.parsed.node_id),
-            has_cluster_address: address.is_some(),
             directory: data.components().collect(),
         })
     }
