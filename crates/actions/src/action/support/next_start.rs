@@ -56,7 +56,7 @@ pub async fn check_first_start(
         if let Ok(opened) = file.open(&keys) {
             match file.require_contents(ctx, &opened.barrier, &version).await {
                 Ok((_, shown)) | Err(Error::Preflight { failed: shown, .. }) => {
-                    found.list.extend(shown)
+                    found.list.extend(shown);
                 }
                 Err(error) => found.add(Finding::unchecked(DECRYPTS, error)),
             }
