@@ -292,6 +292,8 @@ fn all_machines_are_tried_before_one_is_changed() {
 #[test]
 fn restore_is_for_the_first_machine_and_the_others_join_it() {
     let joins = "b join https://a; c join https://a";
+    // The checks of the restore have passed, and `resume` has no --accept.
+    let resumed = joins.replace("join", "join --accept=raft-open-rekey");
     for (line, first, expected) in [
         ("restore FILE", "new", format!("a restore FILE; {joins}")),
         (
@@ -299,8 +301,8 @@ fn restore_is_for_the_first_machine_and_the_others_join_it() {
             "new",
             "a restore FILE --dry-run".to_owned(),
         ),
-        ("resume", "restore:stopped", format!("a resume; {joins}")),
-        ("resume", "restore:done", joins.to_owned()),
+        ("resume", "restore:stopped", format!("a resume; {resumed}")),
+        ("resume", "restore:done", resumed.clone()),
         ("rollback", "restore:stopped", "a rollback".to_owned()),
         ("restore FILE", "restore:stopped", String::new()),
         ("migrate-raft", "restore:stopped", String::new()),
