@@ -16,8 +16,8 @@ fn only_the_sample_servers_backups_unseals_and_fences_are_changed_without_a_jour
         }
         let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
         // `check` verifies a snapshot as `backup` does, on a scratch server.
-        let is_backup = name.with_extension("").starts_with("cli/backup")
-            || name == Path::new("cli/check/health.rs");
+        let is_backup =
+            name.with_extension("").starts_with("cli/backup") || name.starts_with("cli/check");
         assert!(
             (is_backup || !code.contains("Armed::for_backup"))
                 && (name == Path::new("cli/offline.rs") || !code.contains("Armed::for_volume"))
