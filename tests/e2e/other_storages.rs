@@ -82,9 +82,9 @@ pub fn full_vault_on_consul_moves_and_rolls_back() -> Figures {
     let refused = release.run(&["check", "--vault=vault"]).expect(5).text;
     assert!(refused.contains("active.vault.service.consul"), "{refused}");
     let accept = "--accept=server-registration";
-    let check = ["check", "--vault=vault", "--json", accept];
-    let checked = release.run(&check).expect(0).text;
-    assert!(checked.contains("the storage was not read"), "{checked}");
+    let check = ["check", "--vault=vault", accept];
+    release.expect_words(&check, 5, &["the storage was not read"]);
+    assert!(release.check_in_part(&check).contains("data-entries"));
     let migrate = ["migrate-vault", "--take-services", accept];
     refuse_password(&release, &migrate, &stanza, "ACL not found");
     let figures = move_with_client(&release, &migrate);

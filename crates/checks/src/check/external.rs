@@ -7,6 +7,7 @@ use crate::context::{
     ConsulPrefix, Context, CountedRows, Error, ExternalStorage, Fact, Remedy, Result, bail,
 };
 use baoctl_bao::SealStatus;
+use baoctl_core::model::Finding;
 use baoctl_platform::config::is_true;
 use baoctl_storage::{DigestList, SourceState};
 
@@ -60,7 +61,8 @@ pub(super) async fn check(
     let (id, first, live) = ("data-entries", ctx.first()?, SourceState::Live);
     let copied = ctx.platform.data_manifest(&first, live, &*ctx.meter).await;
     if let Err(baoctl_platform::Error::NotInDryRun(why)) = copied {
-        findings.warn(id, why, "a run with `--until test-keys` tests a copy");
+        let hint = "a run with `--until test-keys` tests a copy";
+        findings.add(Finding::unchecked(id, why).with_hint(hint));
         return Ok(false);
     }
     let hint = "no server was stopped: correct that, then repeat the command";
