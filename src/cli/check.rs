@@ -21,7 +21,7 @@ use crate::session::{
 use baoctl_actions::operation::RunKind;
 use baoctl_actions::runbook::Loaded;
 use baoctl_checks::check::AddressTest;
-use baoctl_checks::context::{Context, RunInputs};
+use baoctl_checks::context::{Context, DataOrigin, RunInputs};
 use baoctl_checks::{check, context};
 use baoctl_core::event::{Fanout, Level};
 use baoctl_core::model::{Finding, Mode, Verdict};
@@ -121,7 +121,9 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
     session.replace_refused_token().await;
     if matches!(work, OfflineWork::Nothing) {
         let output = args.output.open_in_detail();
-        let ctx = session.create_context(output.observer());
+        let mut ctx = session.create_context(output.observer());
+        ctx.inputs.history = history;
+        ctx.planned_origin = DataOrigin::Cluster;
         return Box::pin(check_stopped(
             (&session.target, &chain),
             ctx,

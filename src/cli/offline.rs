@@ -16,7 +16,6 @@ use baoctl_core::model::StorageKind;
 use baoctl_machine::host::HostPlatform;
 use baoctl_platform::stores::offline::OfflineState;
 
-const CHECK: &str = "check";
 /// The commands that need no server.
 pub(super) const COMMANDS: [&str; 9] = [
     "check",
@@ -105,7 +104,9 @@ impl JudgedVolume {
     }
 
     /// Ends a command on a volume from which the server would not serve, with the ways on.
-    fn refuse<T>(&self, output: &OutputArgs, command: &str) -> Result<T> {
+    ///
+    /// `on_edit` is the exit code if only the configuration has to change.
+    fn refuse<T>(&self, output: &OutputArgs, command: &str, on_edit: Exit) -> Result<T> {
         let (mut next, mut exit) = (Vec::new(), Exit::Preflight);
         match &self.next_start {
             NextStart::Blocked { can_give_up, .. } if !can_give_up.is_empty() => {
@@ -124,9 +125,7 @@ impl JudgedVolume {
                     show(output, Level::Warn, change);
                 }
                 next.push(format!("{command}    # after that change"));
-                if command != CHECK {
-                    exit = Exit::NeedsEdit;
-                }
+                exit = on_edit;
             }
             NextStart::New | NextStart::OnRaft { .. } => {}
         }
@@ -151,7 +150,7 @@ pub(super) async fn find_work(flags: &TargetArgs, output: &OutputArgs) -> Result
     match volume.next_start {
         NextStart::OnRaft { .. } => Ok(volume.report_no_work(output)),
         NextStart::InFiles { .. } if !volume.state.are_files_closed() => Ok(OfflineWork::Start),
-        _ => volume.refuse(output, CHECK),
+        _ => volume.refuse(output, "check", Exit::Preflight),
     }
 }
 
@@ -231,7 +230,7 @@ pub(super) async fn prepare_migration(
                 }
             }
             let flag = given_up.map_or_default(|it| format!(" --{LOSE_WRITES_OF} {it}"));
-            volume.refuse(output, &format!("migrate-raft{flag}"))
+            volume.refuse(output, &format!("migrate-raft{flag}"), Exit::NeedsEdit)
         }
     }
 }
@@ -247,7 +246,7 @@ pub(super) async fn check_resume(flags: &TargetArgs, output: &OutputArgs) -> Res
     // The end of the run names that change.
     let awaits_operator = volume.is_unswitched() && volume.state.is_manual;
     if has_placed && !volume.next_start.would_serve() && !awaits_operator {
-        return volume.refuse(output, "migrate-raft");
+        return volume.refuse(output, "migrate-raft", Exit::NeedsEdit);
     }
     Ok(())
 }

@@ -417,13 +417,18 @@ fn show_marks(record: Marker, journal: SharedJournal, observer: Arc<dyn Observer
 
 /// Asks for an edit while the configuration of an offline server lacks the storage that has its data.
 fn judge_configuration(ctx: &Context, storage: StorageKind) -> Exit {
-    if !matches!(ctx.read_offline_state(), Ok(Some(it)) if it.configured != storage) {
-        return Exit::Done;
-    }
     let name = storage.name();
     let wait = format!("do not start the server before its configuration has `storage \"{name}\"`");
-    ctx.note(Level::Warn, wait);
-    Exit::NeedsEdit
+    let (message, exit) = match ctx.read_offline_state() {
+        Ok(Some(state)) if state.configured != storage => (wait, Exit::NeedsEdit),
+        Ok(_) => return Exit::Done,
+        Err(error) => (
+            format!("{wait}. baoctl cannot check that: {error}"),
+            Exit::Failed,
+        ),
+    };
+    ctx.note(Level::Warn, message);
+    exit
 }
 
 /// Names the files of an offline server that another run has closed, and that a rollback has left so.

@@ -129,6 +129,31 @@ fn check_tells_a_healthy_cluster_from_wrong_keys_a_lost_member_and_a_lost_quorum
 }
 
 #[test]
+fn new_cluster_in_place_of_that_of_the_runs_is_not_called_healthy() {
+    let target = TestTarget::with_source(&["--entries", "30"]);
+    let flags = ["--runbook=migrate-raft-direct", "--voters=1"];
+    target.run(&[&MIGRATE[..], &flags].concat()).expect_code(0);
+    target
+        .run(&["cleanup", "--yes", "--grace=0s", "--confirm-outage=local"])
+        .expect_code(0);
+    wait(target.platform().kill_all()).unwrap();
+    let data = target.log(FIRST).with_file_name("data");
+    std::fs::remove_file(data.join("vault.db")).unwrap();
+    std::fs::remove_dir_all(data.join("raft")).unwrap();
+    wait(target.platform().restart_server(FIRST, &armed())).unwrap();
+    let one = json!({"secret_shares": 1, "secret_threshold": 1});
+    let made = target.ask("PUT", FIRST, "sys/init", "", &one).1;
+    let share = json!({"key": made["keys_base64"][0]});
+    assert_eq!(target.send("PUT", FIRST, "sys/unseal", "", &share), 200);
+    target.leader();
+    let secret = json!({"unseal-key": share["key"], "root-token": made["root_token"]});
+    let file = target.work().join("secrets/openbao-unseal.json");
+    std::fs::write(file, secret.to_string()).unwrap();
+    assert_has(&check(&target, &[], 5), &["unchecked data-cluster"]);
+    check(&target, &["--accept=data-cluster"], 0);
+}
+
+#[test]
 fn full_damaged_entry_and_old_key_of_a_seal_are_found_by_check_and_repair() {
     let seal = crate::seals::Seal::of_file();
     let target = seal.source();

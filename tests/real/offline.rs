@@ -1,6 +1,7 @@
 //! `migrate-raft --config`: the data moves where it lies, and the test starts the servers.
 
 mod changed_volume;
+mod next_start;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -53,6 +54,15 @@ impl Volume {
         let volume = Self::running(flags);
         volume.stop();
         volume
+    }
+
+    fn with_static_seal() -> Self {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let seal = format!(
+            "seal \"static\" {{\n  current_key_id = \"one\"\n  current_key = \"{SEAL_KEY}\"\n}}\n"
+        );
+        fs::write(file.path(), seal).unwrap();
+        Self::stopped(&["--seal", file.path().to_str().unwrap()])
     }
 
     fn stop(&self) {
@@ -330,11 +340,7 @@ fn full_command_that_is_killed_at_each_point_is_repeated() {
 #[test]
 fn variable_is_changed_by_hand_and_its_seal_key_stays_off_the_volume() {
     let own = tempfile::NamedTempFile::new().unwrap();
-    let seal = format!(
-        "seal \"static\" {{\n  current_key_id = \"one\"\n  current_key = \"{SEAL_KEY}\"\n}}\n"
-    );
-    fs::write(own.path(), seal).unwrap();
-    let mut volume = Volume::stopped(&["--seal", own.path().to_str().unwrap()]);
+    let mut volume = Volume::with_static_seal();
     let old = volume.read_config();
     assert!(old.contains(SEAL_KEY));
     volume.inline = Some(old.clone());

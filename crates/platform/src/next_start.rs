@@ -125,9 +125,9 @@ pub fn judge_logs(unwritable: &super::Result<String>) -> Finding {
         Ok(files) => Finding::fail(
             ID,
             format!("the next start cannot write {}", files.replace('\n', ", ")),
-            "do not restart or seal the server: it would not lead again. Create the directory, and give \
-             it and the file to the server's user. A sandbox must allow the write too. Or take a new \
-             stanza out",
+            "do not restart or seal the server: it would lack that log, and may not lead again. Create \
+             the directory, and give it and the file to the server's user. A sandbox must allow the \
+             write too. Or take a new stanza out",
         ),
         Err(error) => Finding::unchecked(
             ID,

@@ -15,6 +15,8 @@ use baoctl_bao::{HttpNode, Node};
 use baoctl_core::journal::Armed;
 use baoctl_core::model::{Finding, quote};
 
+/// The check of a schedule.
+pub const BACKUP_CHECK: &str = "raft-backup";
 /// The name of the auth method, its role and its policy.
 pub const LOGIN: &str = "baoctl-backup";
 pub const SCRIPT: &str = concat!(
@@ -196,7 +198,7 @@ pub fn judge_job(
 ) -> Finding {
     let (now, Some(succeeded)) = (Timestamp::now(), succeeded) else {
         return Finding::fail(
-            "raft-backup",
+            BACKUP_CHECK,
             format!("{job} has never saved a snapshot"),
             hint,
         );
@@ -204,9 +206,9 @@ pub fn judge_job(
     let age = HumanDuration(now.duration_since(succeeded).unsigned_abs());
     let found = format!("{job} last succeeded {age} ago");
     if due.is_some_and(|it| now.duration_since(it) > GRACE) {
-        Finding::warn("raft-backup", found + ", and is late", hint)
+        Finding::warn(BACKUP_CHECK, found + ", and is late", hint)
     } else {
-        Finding::pass("raft-backup", found)
+        Finding::pass(BACKUP_CHECK, found)
     }
 }
 

@@ -54,14 +54,15 @@ pub(super) async fn check_health(
         }
     }
     let unfinished = chain.find_unfinished();
+    let mut accepted = list_accepted(&ctx.inputs.accepted, skips_entries);
     if report.needs_trial() && skips_entries {
+        accepted.push(HealthCheck::NEXT_START.to_owned());
         let skipped = Finding::unchecked(HealthCheck::NEXT_START, "--skip-entries");
         report.findings.push(skipped);
     } else if report.needs_trial() {
-        // An unfinished run has changed the configuration itself.
-        let lock = lock_scratch_server(&target, &chain).filter(|_| unfinished.is_none());
-        let armed = lock.is_some().then(Armed::for_backup);
-        let tried = Box::pin(check_next_start(ctx, &report.unloaded, armed.as_ref())).await;
+        let lock = lock_for_next_start(&target, &chain);
+        let armed = lock.as_ref().map(|it| &it.1);
+        let tried = Box::pin(check_next_start(ctx, &report.unloaded, armed)).await;
         let finding = tried.map_err(failed)?;
         ctx.observer.observe(&Event::Check(finding.clone()));
         report.next.retain(|_| finding.status != CheckStatus::Fail);
@@ -71,7 +72,6 @@ pub(super) async fn check_health(
         let tested = check_addresses(ctx, &chain, AddressTest::Health).await;
         report.findings.extend(tested);
     }
-    let accepted = list_accepted(&ctx.inputs.accepted, skips_entries);
     let (verdict, next) = (Verdict::of(&report.findings, &accepted), &mut report.next);
     let (level, exit) = judge(&verdict);
     if unfinished.is_some_and(ChainRun::is_spent_repair) && exit != Exit::Done && !next.is_empty() {
@@ -131,8 +131,14 @@ async fn check_entries(
     Ok(vec![finding])
 }
 
+/// Locks the scratch server, unless an unfinished run has changed the configuration itself.
+pub(super) fn lock_for_next_start(target: &OpenTarget, chain: &Chain) -> Option<(File, Armed)> {
+    let lock = lock_scratch_server(target, chain).filter(|_| chain.find_unfinished().is_none());
+    Some((lock?, Armed::for_backup()))
+}
+
 /// Locks the target's only scratch server; `None` if a run may be using it.
-pub(super) fn lock_scratch_server(target: &OpenTarget, chain: &Chain) -> Option<File> {
+fn lock_scratch_server(target: &OpenTarget, chain: &Chain) -> Option<File> {
     let newest = chain.runs.last();
     let has_remote_run = newest.is_some_and(|it| it.newer_copy.is_some() && !it.has_ended());
     (!has_remote_run).then(|| lock_run_dir(target).ok())?

@@ -6,7 +6,7 @@ use crate::session::{
 };
 use baoctl_checks::check::{self, AddressTest, NextStart};
 use baoctl_checks::context::{CLIENT_REQUEST, Context, lacks_file_storage};
-use baoctl_core::event::{Event, Level};
+use baoctl_core::event::{Event, Findings, Level};
 use baoctl_core::model::{CheckStatus, Finding, Verdict};
 
 /// Makes the preflight checks. Unless the operator `names_run`, it also fails while clients are not served.
@@ -43,6 +43,9 @@ pub(super) async fn check_before_run(
             .findings
             .extend(check_addresses(&source, chain, AddressTest::Preflight).await);
     }
+    if !names_run {
+        checked.findings.extend(check_start_files(&ctx).await);
+    }
     let can_move = checked
         .findings
         .iter()
@@ -71,6 +74,21 @@ pub(super) async fn check_before_run(
     }
     offer_accept(&ctx, &verdict);
     Ok(exit)
+}
+
+/// Checks the files that the server needs to start again. A run finds their lack in its trial.
+async fn check_start_files(ctx: &Context) -> Vec<Finding> {
+    let members = if ctx.is_offline() {
+        ctx.first().map(|it| vec![it])
+    } else {
+        ctx.running().await
+    };
+    let mut found = Findings::new(ctx.observer.clone());
+    // The preflight checks have reported members that cannot be listed.
+    if let Some(members) = members.ok().filter(|it| !it.is_empty()) {
+        check::check_files(ctx, &members, &mut found).await;
+    }
+    found.list
 }
 
 /// Says why a server that has not moved serves no client, if that is so.

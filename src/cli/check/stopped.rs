@@ -1,6 +1,6 @@
 //! `baoctl check --config` of a server whose data is on Raft.
 
-use super::health::lock_scratch_server;
+use super::health::lock_for_next_start;
 use super::{describe_error, judge, offer_accept};
 use crate::cli::accept::list_accepted;
 use crate::session::{Chain, Exit, OpenTarget, Result};
@@ -9,7 +9,6 @@ use baoctl_checks::check::{HealthCheck, check_stopped_files};
 use baoctl_checks::context::Context;
 use baoctl_core::event::Findings;
 use baoctl_core::files::create_private_directory;
-use baoctl_core::journal::Armed;
 use baoctl_core::model::{Finding, Verdict};
 
 /// Tests the files of the next start, and tries that start on a harmless copy.
@@ -28,9 +27,9 @@ pub(super) async fn check_stopped(
         let hint = "a scratch server needs room for a copy: name a directory with --work-dir";
         found.add(Finding::unchecked(id, error).with_hint(hint));
     } else {
-        let lock = lock_scratch_server(target, chain).filter(|_| chain.find_unfinished().is_none());
-        let armed = lock.is_some().then(Armed::for_backup);
-        let tried = Box::pin(check_first_start(&ctx, &mut found, armed.as_ref())).await;
+        let lock = lock_for_next_start(target, chain);
+        let armed = lock.as_ref().map(|it| &it.1);
+        let tried = Box::pin(check_first_start(&ctx, &mut found, armed)).await;
         tried.map_err(failed)?;
     }
     let verdict = Verdict::of(

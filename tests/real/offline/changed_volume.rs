@@ -13,18 +13,18 @@ use serde_json::json;
 use super::{MIGRATE, NEW, NOTHING, OLD, SERVER, Volume};
 use crate::target::{CommandOutput, soon, wait};
 
-const LATER: &str = "legacy/later";
-const CLEAN_UP: [&str; 3] = ["cleanup", "--yes", "--grace=0s"];
+pub(super) const LATER: &str = "legacy/later";
+pub(super) const CLEAN_UP: [&str; 3] = ["cleanup", "--yes", "--grace=0s"];
 const ASKS: &str = "--lose-writes-of raft";
 
 impl Volume {
-    fn moved() -> Self {
+    pub(super) fn moved() -> Self {
         let volume = Self::stopped(&[]);
         volume.migrate(&[]).expect_code(0);
         volume
     }
 
-    fn migrate(&self, flags: &[&str]) -> CommandOutput {
+    pub(super) fn migrate(&self, flags: &[&str]) -> CommandOutput {
         self.run(&[&MIGRATE[..], flags].concat())
     }
 
@@ -35,14 +35,14 @@ impl Volume {
 
     /// Starts a server, makes one request, and kills the server.
     #[track_caller]
-    fn ask(&self, storage: &str, method: &str, path: &str) -> u16 {
+    pub(super) fn ask(&self, storage: &str, method: &str, path: &str) -> u16 {
         let _server = self.serve(if storage == "file" { OLD } else { NEW }, storage);
         self.send(method, path)
     }
 
     /// Runs a shell's commands in the data directory.
     #[track_caller]
-    fn change(&self, script: &str) {
+    pub(super) fn change(&self, script: &str) {
         let mut shell = Command::new("sh");
         let output = shell
             .args(["-ec", script])
@@ -52,7 +52,7 @@ impl Volume {
         assert!(output.status.success(), "{output:?}");
     }
 
-    fn write_config(&self, text: &str) {
+    pub(super) fn write_config(&self, text: &str) {
         fs::write(self.config(), text).unwrap();
     }
 
@@ -375,52 +375,6 @@ fn configuration_with_another_node_id_is_refused() {
 }
 
 #[test]
-fn check_tries_the_next_start_of_a_moved_volume() {
-    let volume = Volume::moved();
-    assert_eq!(volume.ask("raft", "PUT", LATER), 204);
-    let (config, keys) = (volume.read_config(), volume.keys_file());
-    let check = || volume.run(&["check", "--keys-file", &keys]);
-    check()
-        .expect_code(0)
-        .expect_words(&["the next start would serve"]);
-    let untried = volume.run(&["check"]);
-    untried
-        .expect_code(5)
-        .expect_words(&["no unseal was tried", "--skip-entries"]);
-    for (line, words) in [
-        ("log_level = \"loud\"\n".to_owned(), "loud"),
-        (
-            "plugin_directory = \"/gone\"\n".to_owned(),
-            "cannot read /gone",
-        ),
-        (
-            declare_log(&volume.data().join("sys/audit.log")),
-            "sys/audit.log",
-        ),
-    ] {
-        volume.write_config(&format!("{line}{config}"));
-        check()
-            .expect_code(5)
-            .expect_words(&["would not serve", words]);
-    }
-    let lines = config.lines().filter(|it| !it.starts_with("api_addr"));
-    volume.write_config(&Vec::from_iter(lines).join("\n"));
-    volume
-        .migrate(&[])
-        .expect_code(5)
-        .expect_words(&["api_addr"]);
-    volume.write_config(&config);
-    volume.change("dd if=/dev/zero of=raft/raft.db bs=8k count=1 conv=notrunc");
-    volume
-        .migrate(&[])
-        .expect_code(5)
-        .expect_words(&["move `raft/` off the volume"]);
-    volume.change("mv raft ..");
-    volume.migrate(&[]).expect_code(0);
-    assert_eq!(volume.ask("raft", "GET", LATER), 200);
-}
-
-#[test]
 fn old_configuration_that_returns_is_switched_again_or_named() {
     let volume = Volume::stopped(&[]);
     let old = volume.read_config();
@@ -490,7 +444,7 @@ fn moved_volume_needs_no_access_to_the_runs_of_another_user() {
 }
 
 /// Returns the stanza of an audit device that writes this file.
-fn declare_log(file: &Path) -> String {
+pub(super) fn declare_log(file: &Path) -> String {
     format!("audit \"file\" \"requests\" {{\n  options {{\n    file_path = {file:?}\n  }}\n}}\n")
 }
 
@@ -564,6 +518,10 @@ fn mount_that_2_7_may_lack_needs_the_keys_or_a_flag() {
         "{}",
         checked.out
     );
+    let keys = ["--keys-file", &volume.keys_file()];
+    CommandOutput::from(on_2_6.args(keys).output().unwrap())
+        .expect_code(0)
+        .expect_words(&["not built into OpenBao 2.7: auth method ldap/"]);
     volume
         .migrate(&["--accept=data-unread-mounts"])
         .expect_code(0);

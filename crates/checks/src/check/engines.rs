@@ -268,10 +268,17 @@ pub(super) async fn check_upgraded_engines(
     Ok(())
 }
 
-/// Warns of mounts that this version of OpenBao keeps, but cannot serve by itself.
+/// Warns of mounts that this version of OpenBao, or 2.7 after it, keeps but cannot serve by itself.
 pub(super) fn check_engines(findings: &mut Findings, version: &str, configuration: &Configuration) {
-    let missing = find_missing(configuration, StorageKind::File.is_served_by(version));
+    let has_removed = StorageKind::File.is_served_by(version);
+    let missing = find_missing(configuration, has_removed);
     warn_of_missing(findings, ID, version, &missing);
+    let removed = find_removed(configuration);
+    if has_removed && !removed.is_empty() {
+        let why = format!("not built into OpenBao 2.7: {}", removed.join(", "));
+        let hint = "before you upgrade, install and register each plugin: github.com/openbao/openbao-plugins";
+        findings.warn(ID, why, hint);
+    }
 }
 
 fn warn_of_missing(findings: &mut Findings, id: &str, version: &str, missing: &[String]) {

@@ -23,6 +23,7 @@ use baoctl_bao::{SealStatus, read_shares};
 use baoctl_core::event::Level;
 use baoctl_core::model::{CheckStatus, Finding, StorageKind, Verdict, counted, parse_version};
 use baoctl_platform::SecretName;
+use baoctl_platform::schedule::BACKUP_CHECK;
 
 /// The files of a server hold its data, the log of it and free pages: up to this many times the data.
 const USUAL_GROWTH: u64 = 4;
@@ -108,13 +109,12 @@ async fn has_data_on_raft(ctx: &Context) -> Result<bool> {
 impl HealthCheck<'_> {
     /// The trial of a configuration that no member has loaded.
     pub const NEXT_START: &'static str = "server-next-start";
-    /// The checks that need the keys of the data, or a scratch server. `--skip-entries` does without them.
-    pub const ENTRY_CHECKS: [&'static str; 5] = [
+    /// The checks that need the keys of the data. `--skip-entries` does without them.
+    pub const ENTRY_CHECKS: [&'static str; 4] = [
         super::KEYS_SNAPSHOT,
         STORE_ENTRIES,
         super::DECRYPTS,
         super::snapshot_contents::NAMESPACES,
-        Self::NEXT_START,
     ];
 
     /// Says whether clients are served, and makes every check that this leaves possible.
@@ -167,6 +167,7 @@ impl HealthCheck<'_> {
         }
         let (mut next, mut unloaded) = (Vec::new(), Vec::new());
         if has_working_leader {
+            other_cluster::check_cluster_of_runs(ctx, situation.cluster_id.as_deref(), &mut found);
             unloaded = self
                 .check_unloaded(&members.list_serving(), &mut found)
                 .await;
@@ -244,7 +245,7 @@ impl HealthCheck<'_> {
             scheduled::check_host_schedule(timer, keys, found).await?;
         } else {
             let hint = self.suggest("backup");
-            found.warn("raft-backup", "local servers have no backup schedule", hint);
+            found.warn(BACKUP_CHECK, "local servers have no backup schedule", hint);
         }
         self.check_job_scripts(found).await;
         for (member, _) in &serving {

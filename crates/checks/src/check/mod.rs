@@ -54,8 +54,9 @@ pub use data::{NAMESPACE_RUNBOOK, NOT_MOVED, TESTED_VERSION};
 pub use external::require_all_rows;
 pub use health::{HealthCheck, has_moved, judge_snapshot};
 pub use keys::TOKEN as KEYS_TOKEN;
-pub use next_start::{check_plugins, check_stopped_files};
+pub use next_start::{check_files, check_plugins, check_stopped_files};
 pub use offline::NextStart;
+pub use other_cluster::check_cluster_of_runs;
 pub use other_release::{find_source_reconcilers, split_source_reconcilers};
 pub use overwrite::check_replacement;
 pub use repository::{

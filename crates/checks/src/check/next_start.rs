@@ -6,8 +6,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-pub(super) use self::files::check_files;
-pub use self::files::check_plugins;
+pub use self::files::{check_files, check_plugins};
 use super::Findings;
 use crate::context::{Context, Keys, Request, Result};
 use baoctl_bao::{AuditDevice, Node};

@@ -1,13 +1,27 @@
-//! Finds a cluster on Raft that runs beside a data directory which was never moved.
+//! Finds a cluster on Raft that has taken the place of the operator's data.
 
 use super::unused_stores::{OTHER_STORE, ask};
 use super::{Findings, stopped_server};
 use crate::context::{Context, HandCopy, LeftBehind, OtherCluster, Result, Survey, own_lock};
 use baoctl_bao::SealStatus;
-use baoctl_core::model::StorageKind;
+use baoctl_core::model::{Finding, StorageKind};
 use baoctl_platform::stores::offline::RaftStore;
 
 pub(super) const LEFT_BEHIND: &str = "data-left-behind";
+
+/// Does not vouch for another cluster than the one that the target's runs have left.
+///
+/// A script may have initialised it on empty volumes, where nothing else shows the loss.
+pub fn check_cluster_of_runs(ctx: &Context, served: Option<&str>, findings: &mut Findings) {
+    let both = served.zip(ctx.inputs.history.cluster_id.as_deref());
+    if let Some((served, left)) = both.filter(|(served, left)| served != left) {
+        let why = format!(
+            "whether clients get their data: it is that of cluster {served}, and the last run has left cluster {left}"
+        );
+        let hint = "if the old data is lost, restore its newest snapshot: `baoctl docs restore`";
+        findings.add(Finding::unchecked("data-cluster", why).with_hint(hint));
+    }
+}
 
 /// Finds the cluster of a release that was switched to Raft without its data.
 ///

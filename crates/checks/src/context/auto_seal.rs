@@ -63,7 +63,7 @@ impl Context {
     }
 
     /// Tells all later calls on this context that the source unseals itself.
-    pub(crate) async fn set_auto_seal(&self, kind: &str) {
+    pub async fn set_auto_seal(&self, kind: &str) {
         let set = |lacks_token| {
             let kind = kind.to_owned();
             let seal = json!(AutoSeal { kind, lacks_token });

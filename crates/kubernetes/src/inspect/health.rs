@@ -22,7 +22,7 @@ use baoctl_core::event::Findings;
 use baoctl_core::model::{Finding, counted};
 use baoctl_platform::chart::fields::list;
 use baoctl_platform::prelude::*;
-use baoctl_platform::schedule::judge_job;
+use baoctl_platform::schedule::{BACKUP_CHECK, judge_job};
 use baoctl_platform::{Result, Surroundings, SuspendedBy, name_some};
 
 #[async_trait]
@@ -33,7 +33,7 @@ impl Surroundings for KubernetesPlatform {
         // It tries a change, for which a reader has no right.
         found.list.retain(|it| it.id != "raft-policies");
         found.add_result("raft-nodes", self.check_spread().await);
-        found.add_result("raft-backup", self.check_backup(schedule).await);
+        found.add_result(BACKUP_CHECK, self.check_backup(schedule).await);
         found.add_result("raft-automation", self.check_suspended(land).await);
         found.add_all(
             "raft-owner",

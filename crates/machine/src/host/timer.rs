@@ -20,8 +20,8 @@ use baoctl_core::model::{CheckStatus, Finding, quote};
 use baoctl_platform::certificate::{matching_name, sample_names};
 use baoctl_platform::retention::name_verified_mark;
 use baoctl_platform::schedule::{
-    DEFAULT_KEEP, LOGIN, LoginWriter, SCRIPT, Schedule, ScheduledJob, Scheduler, judge_job,
-    runs_script,
+    BACKUP_CHECK, DEFAULT_KEEP, LOGIN, LoginWriter, SCRIPT, Schedule, ScheduledJob, Scheduler,
+    judge_job, runs_script,
 };
 use baoctl_platform::{Result, ensure, refused};
 
@@ -72,7 +72,7 @@ fn check_timer(server: &str, schedule: &str) -> (Finding, Option<PathBuf>) {
     if systemctl(&["is-active", &timer]).is_err() || systemctl(&["is-enabled", &timer]).is_err() {
         let hint = format!("unless another job saves snapshots: `{schedule}`");
         let why = format!("{timer} is not enabled and active");
-        return (Finding::warn("raft-backup", why, hint), None);
+        return (Finding::warn(BACKUP_CHECK, why, hint), None);
     }
     let time = fs::metadata(format!("/var/lib/{unit}/succeeded")).and_then(|it| it.modified());
     let time = time.ok().and_then(|it| Timestamp::try_from(it).ok());
@@ -89,7 +89,7 @@ fn check_timer(server: &str, schedule: &str) -> (Finding, Option<PathBuf>) {
     if result.is_ok_and(|it| it.trim() != "Result=success") {
         let why = finding.message + ", but its last job has failed";
         finding = Finding::warn(
-            "raft-backup",
+            BACKUP_CHECK,
             why,
             format!("`journalctl -u {unit}` says why"),
         );
@@ -105,7 +105,7 @@ fn check_timer(server: &str, schedule: &str) -> (Finding, Option<PathBuf>) {
     if newest.is_none() {
         let why = finding.message + ", but its directory has no snapshot now";
         let hint = format!("mount or create that directory again, and {again}");
-        finding = Finding::fail("raft-backup", why, hint);
+        finding = Finding::fail(BACKUP_CHECK, why, hint);
     }
     (finding, newest)
 }

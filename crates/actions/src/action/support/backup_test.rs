@@ -7,7 +7,7 @@ use itertools::Itertools;
 use super::opening::{read_file, save_member};
 use super::seal_opening::{NEEDS_ROOT, ScratchSeal, SealTrial};
 use crate::action::prelude::*;
-use baoctl_checks::check::{DECRYPTS, HealthCheck, judge_snapshot};
+use baoctl_checks::check::{DECRYPTS, HealthCheck, SnapshotFile, judge_snapshot};
 use baoctl_core::event::{Event, Findings};
 use baoctl_core::files::remove_file;
 use baoctl_core::model::{CheckStatus, Finding};
@@ -32,17 +32,33 @@ impl TestedBackup {
 pub async fn verify_backup(
     ctx: &Context,
     path: PathBuf,
-    (member, version): (&str, &str),
+    origin: (&str, &str),
     keys: &Keys,
     armed: Option<&Armed>,
 ) -> Result<TestedBackup> {
     let file = read_file(ctx, path).await?;
+    let all = check_file(ctx, &file, origin, keys, armed).await?;
+    let unpassed = all.iter().filter(|it| it.status.is_warning());
+    Ok(TestedBackup {
+        has_failed: all.iter().any(|it| it.status == CheckStatus::Fail),
+        unpassed: unpassed.map(|it| it.id.clone()).unique().collect(),
+    })
+}
+
+/// Opens a snapshot or a copy of a store with the keys or the seal, and checks each entry.
+pub(super) async fn check_file(
+    ctx: &Context,
+    file: &SnapshotFile,
+    (member, version): (&str, &str),
+    keys: &Keys,
+    armed: Option<&Armed>,
+) -> Result<Vec<Finding>> {
     let mut found = Findings::new(ctx.observer.clone());
-    found.add(judge_snapshot(member, &file, keys, "`baoctl check`"));
+    found.add(judge_snapshot(member, file, keys, "`baoctl check`"));
     let barrier = if found.list[0].status == CheckStatus::Fail {
         None
     } else if file.has_auto_seal() {
-        let trial = ScratchSeal::new(armed).open(ctx, &file).await;
+        let trial = ScratchSeal::new(armed).open(ctx, file).await;
         // A restore takes the file, as long as the seal has that key.
         if let Some(finding) = file.find_old_seal_key() {
             ctx.observer.observe(&Event::Check(finding));
@@ -59,11 +75,7 @@ pub async fn verify_backup(
             Err(error) => return Err(error),
         }
     }
-    let unpassed = all.iter().filter(|it| it.status.is_warning());
-    Ok(TestedBackup {
-        has_failed: all.iter().any(|it| it.status == CheckStatus::Fail),
-        unpassed: unpassed.map(|it| it.id.clone()).unique().collect(),
-    })
+    Ok(all)
 }
 
 /// Says why a trial of the seal has given no data keys.

@@ -28,6 +28,8 @@ pub async fn start_on_copy(
 }
 
 /// Starts the scratch node, unseals it, and returns it once it leads. The node keeps running.
+///
+/// Without the shares of an offline server, it stays sealed.
 pub async fn open_on_scratch(
     ctx: &Context,
     (snapshot, filter): (Snapshot, EntryFilter),
@@ -40,6 +42,9 @@ pub async fn open_on_scratch(
     ctx.meter
         .waiting("the scratch node to get its image and start");
     let started = start_on_copy(ctx, change, needs_seal, armed).await?;
+    if ctx.lacks_keys() {
+        return Ok(started);
+    }
     let (node, keys) = (&started.node, ctx.find_source_keys().await?);
     open_server(ctx, node.as_ref(), &keys, change.is_migrating(), armed).await?;
     await_scratch_leader(ctx, node.as_ref()).await?;

@@ -1,17 +1,17 @@
 //! Tries for `check` what the members would load at their next start, as `restart` does.
 
-use super::change_trial::{open_on_scratch, start_on_copy};
+use super::backup_test::check_file;
+use super::change_trial::open_on_scratch;
 use super::opening::save_member;
 use super::rolling::await_spokesman;
-use super::run_files::STORE_SNAPSHOT;
-use super::trial::{TrialData, convert_copy, remove_scratch};
+use super::trial::remove_scratch;
 use crate::action::prelude::*;
-use baoctl_checks::check::{DECRYPTS, HealthCheck, SnapshotFile};
+use baoctl_checks::check::{DECRYPTS, HealthCheck, SnapshotFile, check_cluster_of_runs};
 use baoctl_core::event::Findings;
 use baoctl_core::files::remove_file;
 use baoctl_core::model::Finding;
-use baoctl_platform::ServerChange;
 use baoctl_platform::config::trial::is_left_out;
+use baoctl_platform::{ServerChange, StartedScratch};
 use baoctl_storage::EntryFilter;
 
 const NEXT_START: &str = HealthCheck::NEXT_START;
@@ -33,7 +33,7 @@ pub async fn check_next_start(
         let untried =
             untried.map(|it| format!("{it} was not tried: it acts outside the scratch server"));
         let opened = open_copy(ctx, &file, armed).await;
-        judge(opened.map(|it| it.into_iter().chain(untried).collect()))
+        judge(opened.map(|it| it.warnings.into_iter().chain(untried).collect()))
     };
     try_on_scratch(ctx, save, open, armed).await
 }
@@ -51,47 +51,42 @@ pub async fn check_first_start(
         ctx.find_source_keys().await?,
         ctx.platform.release().await?.version,
     );
-    let save = async { save_member(ctx, &ctx.first()?, &keys).await };
+    let member = ctx.first()?;
     let open = async |file: SnapshotFile, armed: &Armed| {
-        if let Ok(opened) = file.open(&keys) {
-            match file.require_contents(ctx, &opened.barrier, &version).await {
-                Ok((_, shown)) | Err(Error::Preflight { failed: shown, .. }) => {
-                    found.list.extend(shown);
-                }
-                Err(error) => found.add(Finding::unchecked(DECRYPTS, error)),
-            }
+        if let Some(seal) = file.seal().filter(|it| !it.is_shamir()) {
+            ctx.set_offline_run(false);
+            ctx.set_auto_seal(seal.name()).await;
         }
-        if file.has_auto_seal() || !keys.shares.is_empty() {
-            return judge(open_copy(ctx, &file, armed).await);
+        match check_file(ctx, &file, (&member, &version), &keys, Some(armed)).await {
+            Ok(shown) => found.list.extend(shown),
+            Err(error) => found.add(Finding::unchecked(DECRYPTS, error)),
         }
-        let start = async {
-            let (data, copy) = (
-                TrialData::Snapshot(file.to_snapshot()),
-                ctx.file(STORE_SNAPSHOT),
-            );
-            convert_copy(ctx, data, None, EntryFilter::Inert, &copy).await?;
-            start_on_copy(ctx, &ServerChange::default(), false, armed).await
+        let tried = async {
+            let started = open_copy(ctx, &file, armed).await?;
+            let cluster = started.node.seal_status().await?.cluster_id;
+            check_cluster_of_runs(ctx, cluster.as_deref(), found);
+            Ok(started.warnings)
         };
-        let why = "a server starts on a copy of the data, but no unseal was tried";
-        let hint = "give the shares with --keys-file. To do without that test, add --skip-entries";
-        match start.await {
-            Ok(_) => Finding::unchecked(NEXT_START, why).with_hint(hint),
-            Err(error) => judge(Err(error)),
+        match tried.await {
+            Ok(warnings) if warnings.is_empty() && ctx.lacks_keys() => Finding::pass(
+                NEXT_START,
+                "a server with the next configuration starts on a copy of the data; no unseal was tried",
+            ),
+            tried => judge(tried),
         }
     };
-    let tried = try_on_scratch(ctx, save, open, armed).await?;
+    let tried = try_on_scratch(ctx, save_member(ctx, &member, &keys), open, armed).await?;
     found.add(tried);
     Ok(())
 }
 
-/// Returns the warnings of a scratch server that leads on the copy.
-async fn open_copy(ctx: &Context, file: &SnapshotFile, armed: &Armed) -> Result<Vec<String>> {
+/// Returns a scratch server that leads on the copy.
+async fn open_copy(ctx: &Context, file: &SnapshotFile, armed: &Armed) -> Result<StartedScratch> {
     let (copy, change) = (
         (file.to_snapshot(), EntryFilter::Inert),
         ServerChange::default(),
     );
-    let opened = open_on_scratch(ctx, copy, &change, file.has_auto_seal(), armed).await?;
-    Ok(opened.warnings)
+    open_on_scratch(ctx, copy, &change, file.has_auto_seal(), armed).await
 }
 
 /// Saves the data, lets `open` try it, and removes the copy and the scratch server.

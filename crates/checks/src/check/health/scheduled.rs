@@ -6,8 +6,7 @@ use super::HealthCheck;
 use crate::check::{Findings, SnapshotFile};
 use crate::context::{Keys, Result, blocking};
 use baoctl_core::model::{CheckStatus, Finding, SilentMeter};
-
-const BACKUP: &str = "raft-backup";
+use baoctl_platform::schedule::BACKUP_CHECK;
 
 impl HealthCheck<'_> {
     /// Fails for each job with another script than this version's: earlier ones delete good snapshots.
@@ -15,7 +14,7 @@ impl HealthCheck<'_> {
         let Some(scheduler) = self.ctx.platform.scheduler() else {
             return;
         };
-        let jobs = found.or_unknown(BACKUP, scheduler.list_scheduled_jobs().await);
+        let jobs = found.or_unknown(BACKUP_CHECK, scheduler.list_scheduled_jobs().await);
         for job in jobs.into_iter().flatten().filter(|it| !it.is_suspended) {
             let Some(schedule) = job.outdated else {
                 continue;
@@ -27,7 +26,7 @@ impl HealthCheck<'_> {
                 "{} has another script than this version of baoctl writes, and may delete good snapshots",
                 job.name
             );
-            found.fail(BACKUP, why, format!("{command} replaces it"));
+            found.fail(BACKUP_CHECK, why, format!("{command} replaces it"));
         }
     }
 }

@@ -18,7 +18,7 @@ hash_all() {
 hash_all "$1""#;
 
 /// Fails for each of these members that would not start again for lack of a file.
-pub(in crate::check) async fn check_files(ctx: &Context, members: &[String], found: &mut Findings) {
+pub async fn check_files(ctx: &Context, members: &[String], found: &mut Findings) {
     let (settings, mut is_sound) = (ctx.platform.settings(), true);
     for member in members {
         let missing = async {
