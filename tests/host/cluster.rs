@@ -147,9 +147,13 @@ impl Machines {
     pub fn run_until(&self, words: &[&str], step: Option<&str>, wait: &str) -> Vec<Value> {
         let names: Vec<&str> = self.machines.iter().map(|it| it.0.as_str()).collect();
         let pid = self.own.path().join("pid").display().to_string();
+        // On a busy machine, `podman exec` takes longer to start than a step to end.
         let kill = format!(
-            "read _; kill -9 $(cat {pid}); sleep {wait}
-             for name in {}; do podman exec $name sh -c 'kill -9 $(pidof baoctl)'; done",
+            "exec 3<&0
+             for name in {}; do
+               podman exec -i $name sh -c 'read _; sleep {wait}; kill -9 $(pidof baoctl) 2>&-' <&3 &
+             done
+             read _; kill -9 $(cat {pid}); wait",
             names.join(" ")
         );
         let command = self.command(&[words, &["--json"]].concat());

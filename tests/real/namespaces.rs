@@ -109,7 +109,10 @@ fn restart_twice(target: &TestTarget) {
                 });
                 led && health.is_ok_and(|it| matches!(it, Health::Active | Health::Standby))
             });
-            assert_eq!(raw(target, &member), 404, "the raw endpoint is off again");
+            // A standby answers 500 while it still forwards to the leader that has restarted.
+            soon("that the raw endpoint is off again", || {
+                raw(target, &member) == 404
+            });
         }
         for member in platform.members() {
             read_back(target, &member);

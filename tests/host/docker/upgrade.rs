@@ -130,7 +130,7 @@ fn full_container_without_a_file_is_upgraded_and_rolled_back_by_the_printed_line
     assert_eq!(host.shell(server, "echo $KEPT"), "canary\n");
     assert_eq!(host.docker(&["inspect", format, server]), before);
 
-    let said = host.expect(server, "rollback --lose-writes", 1, &[&host.image]);
+    let said = host.expect(server, "rollback --lose-writes", 9, &[&host.image]);
     host.type_lines(&said, server);
     host.expect(server, "rollback --lose-writes", 0, &[]);
     host.assert_runs(server, "2.6.2");

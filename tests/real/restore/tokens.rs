@@ -132,8 +132,8 @@ fn full_seal_alone_restores_a_snapshot_and_recovery_keys_give_a_token() {
     lose_data(&target);
     fs::remove_file(target.work().join("secrets/openbao-unseal.json")).unwrap();
     restore(&target, &file, &[])
-        .expect_code(0)
-        .expect_words(&["left out"]);
+        .expect_code(1)
+        .expect_words(&["left out", "verify the members with a token"]);
     assert_eq!(look_up(&target, &old), 200);
 
     lose_data(&target);

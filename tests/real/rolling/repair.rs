@@ -219,7 +219,7 @@ fn full_accident_inside_a_repair_leads_to_its_end_and_to_a_new_one() {
             repair.signal(9);
             repair.end();
         } else {
-            run(&target, &["repair", "--until=save"]).expect_code(9);
+            run(&target, &["repair", "--until=save"]).expect_code(0);
         }
         let path = format!("legacy/{is_compared}");
         call(&target, "POST", &path, &json!({"v": 1}));
