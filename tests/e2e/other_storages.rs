@@ -94,7 +94,7 @@ pub fn full_vault_on_consul_moves_and_rolls_back() -> Figures {
     // The printed command deletes the server's keys, and no others.
     release.kubectl(&["delete", "statefulset", "vault", "--cascade=foreground"]);
     database.run_consul("consul kv put safe-prod/key value");
-    let advice = report.split(r"\`").find(|it| it.starts_with("consul kv"));
+    let advice = report.split('`').find(|it| it.starts_with("consul kv"));
     database.run_consul(advice.unwrap_or_else(|| panic!("{report}")));
     assert_eq!(
         database.run_consul("consul kv get -keys").trim(),
