@@ -123,7 +123,8 @@ pub fn full_members_without_their_stores_are_named_and_never_healthy() -> Figure
     release.kubectl(&["delete", "pod", &release.member(1), &release.member(2)]);
     await_serving(&release);
     let beside = "whether clients get their data: the volume also has data of raft storage in /openbao/data,";
-    check(&release, 5, &[beside, "--accept data-other-store"]);
+    let accept = "--accept 'data-other-store,data-cluster'";
+    check(&release, 5, &[beside, accept]);
     Figures::default()
 }
 
