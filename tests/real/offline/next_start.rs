@@ -64,17 +64,22 @@ fn check_tries_the_next_start_of_a_moved_volume() {
 }
 
 #[test]
-fn check_before_the_move_fails_for_a_file_that_the_next_start_lacks() {
+fn check_before_the_move_needs_the_keys_and_each_file_of_the_next_start() {
     let volume = Volume::stopped(&[]);
-    let check = || {
-        let mut command = volume.command(&["check"]);
+    let check = |flags: &[&str]| {
+        let mut command = volume.command(&[&["check"], flags].concat());
         command.env("PATH", Path::new(OLD).parent().unwrap());
         CommandOutput::from(command.output().unwrap())
     };
-    check().expect_code(0);
-    let config = volume.read_config();
+    check(&[])
+        .expect_code(5)
+        .expect_words(&["add --accept keys-data"]);
+    let (config, keys) = (volume.read_config(), ["--keys-file", &volume.keys_file()]);
+    check(&keys).expect_code(0);
     volume.write_config(&format!("plugin_directory = \"/gone\"\n{config}"));
-    check().expect_code(5).expect_words(&["cannot read /gone"]);
+    check(&keys)
+        .expect_code(5)
+        .expect_words(&["cannot read /gone"]);
 }
 
 #[test]

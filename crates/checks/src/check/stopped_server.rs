@@ -13,7 +13,7 @@ use crate::context::{
     SourceServer, lacks_file_storage,
 };
 use baoctl_bao::SealStatus;
-use baoctl_core::model::{StorageKind, is_same_series, parse_version};
+use baoctl_core::model::{Finding, StorageKind, is_same_series, parse_version};
 use baoctl_platform::SecretName;
 use baoctl_storage::SourceState;
 
@@ -100,12 +100,11 @@ pub(super) async fn check_data(
         super::seal::warn_of_closed_data("keys-data", findings);
         return Ok(Some(status));
     } else if ctx.lacks_keys() {
-        findings.warn(
-            "keys-data",
-            "there are no unseal keys: each byte is compared, but no unseal is tried, and the audit devices and plugins \
-             are not checked",
-            "give the keys with --keys-file or --ask-keys. From OpenBao 2.7 on, LDAP, RADIUS and Kerberos need their plugins",
-        );
+        let why = "the audit devices and the plugins: there are no unseal keys. A run compares each byte, but no unseal \
+                   is tried";
+        let hint = "give the keys with --keys-file or --ask-keys. From OpenBao 2.7 on, LDAP, RADIUS and Kerberos need \
+                    their plugins";
+        findings.add(Finding::unchecked("keys-data", why).with_hint(hint));
         return Ok(Some(status));
     }
     let Some(keys) = check_shares(ctx, findings, status.t).await? else {
@@ -280,11 +279,11 @@ async fn check_token(
             "the data directory does not have the token: the new cluster would refuse it",
             OTHER_TOKEN,
         ),
-        StoredToken::Unknown => findings.warn(
-            TOKEN,
-            "baoctl cannot check this kind of token without a server",
-            "if it has expired, the run stops at the comparison: then resume with another one",
-        ),
+        StoredToken::Unknown => {
+            let why = "the token: only a server can check one of this kind";
+            let hint = "if it has expired, the run stops at the comparison: then resume with another one";
+            findings.add(Finding::unchecked(TOKEN, why).with_hint(hint));
+        }
     }
     Ok(())
 }
