@@ -71,6 +71,7 @@ fn full_three_machines_are_restored_through_a_rollback_and_kills() {
         &format!("{}:{}", first.0, saved.trim()),
         file,
     ]);
+    first.shell("systemctl disable --now baoctl-backup-openbao.timer");
     for machine in [first, second] {
         machine.shell(&format!("{LOSE_DISK}; {INSTALL_AGAIN}; {START}"));
     }

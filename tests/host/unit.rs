@@ -207,7 +207,7 @@ fn full_unit_that_was_switched_to_raft_without_its_data_gets_it_back() {
     baoctl(&host, "migrate-raft", 0, &["0 missing"]);
     roll_back(9, &["If they are lost"]);
     roll_back(1, &["rolled back", "is sealed now"]);
-    check(0, "which is intact");
+    check(5, "which is intact");
     baoctl(&host, "migrate-raft", 0, &["0 missing"]);
     assert_serves(&host, "raft");
     roll_back(0, &["Do not initialise"]);

@@ -137,6 +137,6 @@ fn full_unit_that_renders_its_configuration_is_refused_or_rolled_back_at_once() 
     let named = ["/etc/openbao/openbao.hcl is overwritten"];
     baoctl(&host, "migrate-raft", 5, &named);
     host.shell("touch /etc/openbao/openbao.hcl");
-    baoctl(&host, "migrate-raft", 1, &named);
+    baoctl(&host, "migrate-raft", 10, &named);
     assert_serves(&host, "file");
 }
