@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use baoctl_bao::Node;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::changed_volume::{CLEAN_UP, LATER, declare_log};
 use super::{NEW, OLD, SERVER, Volume};
@@ -80,6 +80,23 @@ fn check_before_the_move_needs_the_keys_and_each_file_of_the_next_start() {
     check(&keys)
         .expect_code(5)
         .expect_words(&["cannot read /gone"]);
+}
+
+#[test]
+fn too_few_shares_are_no_fault_of_the_next_start() {
+    let volume = Volume::stopped(&["--shares=3", "--threshold=2"]);
+    volume.migrate(&[]).expect_code(0);
+    let all = fs::read_to_string(volume.keys_file()).unwrap();
+    let all: Value = all.parse().unwrap();
+    let one = volume.target.path("one");
+    fs::write(&one, all["unseal_keys_b64"][0].as_str().unwrap()).unwrap();
+    let check = ["check", "--keys-file", one.to_str().unwrap()];
+    volume
+        .run(&check)
+        .expect_code(5)
+        .expect_words(&["it takes 2 shares", "could not try all"]);
+    let skipping = [&check[..], &["--skip-entries"]].concat();
+    volume.run(&skipping).expect_code(0);
 }
 
 #[test]

@@ -89,7 +89,7 @@ pub(super) async fn check_data(
         cluster_id: None,
     };
     if ctx.is_offline() {
-        ctx.set_offline_run(!recovery_seal);
+        ctx.set_offline_run(!recovery_seal && ctx.list_given_keys().is_empty());
         if let Err(why) = ctx.platform.check_is_stopped() {
             let hint = "it does not have the old data. The run keeps what it holds";
             findings.fail("server-unsealed", why.to_string(), hint);

@@ -69,9 +69,8 @@ impl Context {
         self.find::<OfflineRun>().is_some_and(|it| it.lacks_keys)
     }
 
-    /// Tells all later calls on this context whether an offline run has what opens the data.
-    pub fn set_offline_run(&self, needs_shares: bool) {
-        let lacks_keys = needs_shares && self.list_given_keys().is_empty();
+    /// Tells all later calls on this context whether an offline run lacks the shares that open the data.
+    pub fn set_offline_run(&self, lacks_keys: bool) {
         let fact = json!(OfflineRun { lacks_keys });
         self.add_facts([(OfflineRun::NAME.to_owned(), fact)].into());
     }

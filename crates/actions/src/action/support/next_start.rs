@@ -53,8 +53,9 @@ pub async fn check_first_start(
     );
     let member = ctx.first()?;
     let open = async |file: SnapshotFile, armed: &Armed| {
+        // Shares that are too few or wrong say nothing about the next start.
+        ctx.set_offline_run(!file.has_auto_seal() && file.open(&keys).is_err());
         if let Some(seal) = file.seal().filter(|it| !it.is_shamir()) {
-            ctx.set_offline_run(false);
             ctx.set_auto_seal(seal.name()).await;
         }
         match check_file(ctx, &file, (&member, &version), &keys, Some(armed)).await {
@@ -140,7 +141,7 @@ fn judge(opened: Result<Vec<String>>) -> Finding {
         ) => Finding::fail(
             NEXT_START,
             format!("a server with the next configuration does not serve: {error}"),
-            "restart no member until you have corrected the configuration, or undone its change",
+            "restart no member until you have corrected the configuration or the version, or undone that change",
         ),
         Err(error) => Finding::unchecked(NEXT_START, error),
     }
