@@ -412,9 +412,7 @@ pub fn full_repair_waits_for_a_member_that_the_leader_reaches_late() -> Figures 
     let read = |field: &str| release.kubectl(&["get", "pod", &member, "--template", field]);
     let node = read("{{.spec.nodeName}}");
     damage_store(&release, &member);
-    release
-        .run(&release.with_consent(&["repair", "--until=recover"]))
-        .expect(9);
+    run(&release, &["repair", "--until=recover"]);
     cluster().fault(&["block", "8201", &node]);
 
     // Its hook or this process joins it, whichever is first.
