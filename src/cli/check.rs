@@ -56,7 +56,7 @@ pub struct Args {
     #[arg(long, value_name = "RELEASE", conflicts_with = "from_snapshot")]
     #[arg(visible_alias = "source")]
     vault: Option<String>,
-    /// For a cluster on Raft: pass without the keys that decrypt its entries, and start no scratch server
+    /// For a server on Raft: pass without the keys that decrypt its entries. A damaged entry then goes unnoticed
     #[arg(long)]
     skip_entries: bool,
     #[command(flatten)]

@@ -117,6 +117,20 @@ fn rescue_without_a_token_serves_clients_and_asks_for_one() {
 }
 
 #[test]
+fn token_that_only_a_server_can_test_is_not_passed() {
+    let target = TestTarget::with_source(&["--entries", "50"]);
+    let body = json!({"type": "batch", "policies": ["default"]});
+    let create = "auth/token/create";
+    let (_, batch) = target.ask("POST", "openbao-0", create, &target.token(), &body);
+    let keys = target.keys_file(batch["auth"]["client_token"].as_str().unwrap());
+    upgrade(&target);
+    target
+        .run(&[&MIGRATE[..], &["--keys-file", &keys]].concat())
+        .expect_code(5)
+        .expect_words(&["only a server can check one of this kind", "keys-token"]);
+}
+
+#[test]
 fn child_namespaces_of_a_stopped_server_are_moved_with_a_root_token() {
     let target = TestTarget::with_source(&["--entries", "50", "--namespaces"]);
     let (path, body) = ("auth/token/create", json!({"policies": ["default"]}));

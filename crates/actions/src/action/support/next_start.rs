@@ -46,16 +46,16 @@ pub async fn check_first_start(
     found: &mut Findings,
     armed: Option<&Armed>,
 ) -> Result<()> {
-    ctx.set_offline_run(true);
     let (keys, version) = (
-        ctx.find_source_keys().await?,
+        ctx.find_any_keys().await?,
         ctx.platform.release().await?.version,
     );
     let member = ctx.first()?;
     let open = async |file: SnapshotFile, armed: &Armed| {
+        let auto_seal = file.seal().filter(|it| !it.is_shamir());
         // Shares that are too few or wrong say nothing about the next start.
-        ctx.set_offline_run(!file.has_auto_seal() && file.open(&keys).is_err());
-        if let Some(seal) = file.seal().filter(|it| !it.is_shamir()) {
+        ctx.set_offline_run(auto_seal.is_none() && file.open(&keys).is_err());
+        if let Some(seal) = auto_seal {
             ctx.set_auto_seal(seal.name()).await;
         }
         match check_file(ctx, &file, (&member, &version), &keys, Some(armed)).await {
