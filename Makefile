@@ -244,7 +244,7 @@ MEASURED = $(BINARY:%=BAOCTL_BINARY=$(abspath $(BINARY)))
 bench: bao
 	$(MEASURED) cargo bench --locked $(ARGS)
 
-## The direct route on the test cluster, beside a restart of the pod and beside the program of the commit BASELINE, as
+## The migration on the test cluster, beside a restart of the pod and beside the program of the commit BASELINE, as
 ## the median of RUNS. Then each command, once. ENTRIES names the size. It needs root.
 BASELINE ?= 62831938
 BASELINE_PROGRAM = .cache/baseline/$(BASELINE)/bin/baoctl

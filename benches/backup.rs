@@ -43,12 +43,8 @@ fn main() {
 
 fn measure_both(entries: &str) -> [Used; 2] {
     let source = Source::start(&common::bao(), &["--entries", entries]);
-    let migrate = [
-        "migrate-raft",
-        "--runbook=migrate-raft-direct",
-        "--voters=1",
-    ];
-    source.run(&[migrate, CONSENT].concat());
+    let migrate = ["migrate-raft", "--voters=1"];
+    source.run(&[&migrate[..], &CONSENT].concat());
     let directory = source.directory.path();
     let path = |name: &str| directory.join(name).display().to_string();
     let measure = |program: &OsStr, words: &[&str]| {

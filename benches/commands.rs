@@ -19,13 +19,23 @@ use itertools::Itertools;
 use jiff::Timestamp;
 use serde_json::Value;
 
-const DIRECT: [&str; 2] = ["migrate-raft", "--runbook=migrate-raft-direct"];
+const MIGRATE: [&str; 1] = ["migrate-raft"];
 const LOSE_WRITES: [&str; 2] = ["rollback", "--lose-writes"];
 const AWAIT_VOTES: [&str; 2] = ["await-voters", "rejoin-members"];
 /// What `baoctl` adds to the stanza, so that new members vote sooner.
-const INTERVAL: &str = "autopilot_reconcile_interval = \"3s\"";
-/// The least size for which a command is to take half the time of the script.
-const LARGE: usize = 5000;
+const INTERVALS: &str =
+    r#"autopilot_update_interval = "200ms" autopilot_reconcile_interval = "250ms""#;
+/// The largest share of the script's time, by row and number of entries.
+const GOALS: [(&str, usize, f64); 8] = [
+    ("migrate-raft", 5000, 0.25),
+    ("migrate-raft", 100_000, 0.25),
+    ("repair of a lost quorum", 100_000, 0.6),
+    ("restore", 100_000, 0.6),
+    ("scale", 100_000, 0.6),
+    ("restart", 5000, 0.5),
+    ("upgrade", 5000, 0.5),
+    ("migrate-seal", 5000, 1.0),
+];
 const PEAK_MIB: f64 = 100.0;
 
 fn main() {
@@ -36,9 +46,9 @@ fn main() {
         let moved = measure_commands(&mut figures);
         // With child namespaces the script's followers panic, so its time is that without them.
         let source = start_source(&common::bao(), entries, &["--namespaces"]);
-        figures.add_goal(
-            "direct route, child namespaces",
-            &time(&source, &DIRECT),
+        figures.add(
+            "migrate-raft, child namespaces",
+            &time(&source, &MIGRATE),
             moved,
         );
         figures.print();
@@ -53,7 +63,7 @@ fn measure_commands(figures: &mut Figures) -> f64 {
     install(&bao, &common::bao());
     let source = start_source(&bao, figures.entries, &[]);
     let tuned = {
-        let hand = ByHand::start(&source, &bao, INTERVAL);
+        let hand = ByHand::start(&source, &bao, INTERVALS);
         let moved = hand.run(&["migrate-raft"]);
         hand.run(&["backup"]);
         let [repair, restore] = recover_by_hand(&hand);
@@ -69,16 +79,17 @@ fn measure_commands(figures: &mut Figures) -> f64 {
         hand.run(&["check"]),
     );
     let moved = hand.run(&["migrate-raft"]);
-    figures.add("migrate-raft, nine steps", &ours(&["migrate-raft"]), moved);
+    let by_restore = ours(&["migrate-raft", "--runbook=migrate-by-restore"]);
+    figures.add("migrate-by-restore", &by_restore, moved);
     figures.add("rollback", &ours(&LOSE_WRITES), hand.run(&["rollback"]));
-    let direct = ours(&DIRECT);
-    figures.add_goal("migrate-raft, direct route", &direct, moved);
-    figures.add("  script with a 3 s interval", &direct, tuned[0]);
+    let migrated = ours(&MIGRATE);
+    figures.add("migrate-raft", &migrated, moved);
+    figures.add("  script with our intervals", &migrated, tuned[0]);
     ours(&LOSE_WRITES);
 
     hand.run(&["move-first"]);
     let scaled = hand.run(&["scale"]);
-    ours(&[&DIRECT[..], &["--voters=1"]].concat());
+    ours(&[&MIGRATE[..], &["--voters=1"]].concat());
     figures.add("scale", &ours(&["scale", "--voters=3"]), scaled);
     figures.add("cleanup", &clean_up(), hand.run(&["cleanup"]));
     figures.add("check, on Raft", &ours(&["check"]), hand.run(&["check"]));
@@ -191,27 +202,18 @@ impl Figures {
         }
     }
 
-    fn add(&mut self, name: &str, ours: &Timed, theirs: f64) {
-        self.add_row(name, ours, theirs, None);
-    }
-
-    fn add_goal(&mut self, name: &str, ours: &Timed, theirs: f64) {
-        let goal = Target::below(ours.seconds / theirs, 0.5, "x");
-        self.add_row(name, ours, theirs, (self.entries >= LARGE).then_some(goal));
-    }
-
     /// Adds a command beside the script with OpenBao's interval, and with that of `baoctl`.
     fn add_recovery(&mut self, name: &str, ours: &Timed, [theirs, tuned]: [f64; 2]) {
         self.add(name, ours, theirs);
         let voted = ours.until_votes.expect("it waits for votes");
-        let goal = Target::below(voted / theirs, 0.5, "x");
-        let goal = (self.entries >= LARGE).then_some(goal);
-        self.table.row("  until three vote", voted, theirs, goal);
+        self.table.row("  until three vote", voted, theirs, None);
         self.table
-            .row("  script with a 3 s interval", voted, tuned, None);
+            .row("  script with our intervals", voted, tuned, None);
     }
 
-    fn add_row(&mut self, name: &str, ours: &Timed, theirs: f64, target: Option<Target>) {
+    fn add(&mut self, name: &str, ours: &Timed, theirs: f64) {
+        let goal = GOALS.iter().find(|it| (it.0, it.1) == (name, self.entries));
+        let target = goal.map(|it| Target::below(ours.seconds / theirs, it.2, "x"));
         self.table.row(name, ours.seconds, theirs, target);
         if !name.starts_with(' ') {
             let (peak, profile) = (ours.peak_mib, &ours.profile);

@@ -1,8 +1,8 @@
 //! Measures the outage of each runbook on real servers, as a client that writes all the time sees it.
 //!
 //! `ENTRIES=5000,100000` names the sizes, `RUNS=20` repeats each run 20 times, and `RUNBOOKS` names
-//! others to compare with `operator-migrate`. From 100,000 entries on, the default is the direct
-//! route alone. `BIG=1` adds 1,000,000 entries, which are compared with 100,000.
+//! others to compare with `operator-migrate`. From 100,000 entries on, that is only the default
+//! route. `BIG=1` adds 1,000,000 entries, which are compared with 100,000.
 #![allow(
     missing_docs,
     clippy::expect_used,
@@ -22,8 +22,8 @@ use common::usage::read_peak;
 use common::{Table, Target, median};
 use serde_json::Value;
 
-const DIRECT: &str = "migrate-raft-direct";
-const RUNBOOKS: &str = "migrate-raft-direct,migrate-raft-fast,migrate-raft";
+const DEFAULT: &str = "migrate-raft";
+const RUNBOOKS: &str = "migrate-raft,migrate-by-restore";
 /// The runbook to compare with.
 const BASELINE: &str = "operator-migrate";
 /// The shortest pauses of OpenBao's Go client before its two retries.
@@ -60,11 +60,11 @@ fn main() {
     for entries in sizes.split(',') {
         let source = Source::start(&common::bao(), &["--entries", entries]);
         if let Some(smaller) = of_100_000.filter(|_| entries == "1000000") {
-            print_growth(source.migrate(DIRECT), smaller);
+            print_growth(source.migrate(DEFAULT), smaller);
             continue;
         }
         let is_small = entries.parse::<u32>().expect("ENTRIES are numbers") < 100_000;
-        let books = setting("RUNBOOKS", if is_small { RUNBOOKS } else { DIRECT });
+        let books = setting("RUNBOOKS", if is_small { RUNBOOKS } else { DEFAULT });
         let books = books.split(',').chain([BASELINE]);
         let mut of: BTreeMap<&str, Vec<Outage>> = books.map(|book| (book, Vec::new())).collect();
         // Alternates, so that a busy moment of the machine affects each.
@@ -78,18 +78,19 @@ fn main() {
         let gap = |book: &str| median(of[book].iter().map(|it| it.gap));
         for book in of.keys().copied().filter(|it| *it != BASELINE) {
             let limit = match (book, entries) {
-                (DIRECT, "5000") => Some(0.3),
-                ("migrate-raft", "5000") => Some(1.5),
-                (DIRECT, "100000") => Some(0.1),
-                ("migrate-raft-fast", "100000") => Some(0.5),
+                (DEFAULT, "5000") => Some(0.15),
+                (DEFAULT, "100000") => Some(0.08),
                 _ => None,
             };
             let target = limit.map(|it| Target::below(gap(book) / gap(BASELINE), it, "x"));
             table.row(book, gap(book), gap(BASELINE), target);
         }
         table.print();
-        if entries == "100000" && of.contains_key(DIRECT) {
-            of_100_000 = Some((gap(DIRECT), median(of[DIRECT].iter().map(|it| it.peak_mib))));
+        if entries == "100000" && of.contains_key(DEFAULT) {
+            of_100_000 = Some((
+                gap(DEFAULT),
+                median(of[DEFAULT].iter().map(|it| it.peak_mib)),
+            ));
         }
         for (book, outages) in &of {
             print_details(book, outages);
@@ -114,7 +115,7 @@ fn print_rollbacks(source: &Source, entries: &str, runs: u32) {
 
 /// Prints an outage with 1,000,000 entries beside the gap and the peak with a tenth of them.
 fn print_growth(outage: Outage, (gap, peak_mib): (f64, f64)) {
-    let mut table = Table::new(DIRECT, "1,000,000 entries", "100,000");
+    let mut table = Table::new(DEFAULT, "1,000,000 entries", "100,000");
     table.row(
         "longest gap, s",
         outage.gap,
@@ -128,7 +129,7 @@ fn print_growth(outage: Outage, (gap, peak_mib): (f64, f64)) {
         Some(Target::below(outage.peak_mib, 256.0, "MiB")),
     );
     table.print();
-    print_details(DIRECT, &[outage]);
+    print_details(DEFAULT, &[outage]);
 }
 
 /// Prints the accuracy of the estimates, and the time of each action.
@@ -173,7 +174,7 @@ impl Source {
 
     /// Migrates, and returns the longest gap of the rollback with this flag.
     fn roll_back(&self, flag: &str) -> f64 {
-        self.run(&[&["migrate-raft", "--runbook", DIRECT][..], &CONSENT].concat());
+        self.run(&[&["migrate-raft"][..], &CONSENT].concat());
         let client = Client {
             address: self.address(0),
             token: &self.token(),

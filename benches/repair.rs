@@ -26,13 +26,7 @@ fn main() {
     for entries in setting("ENTRIES", "5000,50000").split(',') {
         let flags = ["--entries", entries, "--shares=1", "--threshold=1"];
         let source = Source::start(&common::bao(), &flags);
-        source.run(
-            &[
-                &["migrate-raft", "--runbook=migrate-raft-direct"][..],
-                &CONSENT,
-            ]
-            .concat(),
-        );
+        source.run(&[&["migrate-raft"][..], &CONSENT].concat());
         let all: Vec<[f64; 3]> = (0..runs).map(|_| measure_both(&source)).collect();
         let [ours, theirs] = [0, 1].map(|at| median(all.iter().map(|it| it[at])));
         let target = Target::below(ours / theirs, 2.0, "x");

@@ -50,7 +50,7 @@ fn measure_each() -> [f64; 5] {
         run(&["cleanup", "--grace=0s"]);
         measure_gap(&source, || run(words))
     };
-    run(&["migrate-raft", "--runbook=migrate-raft-direct"]);
+    run(&["migrate-raft"]);
     let step_down = measure_gap(&source, || {
         let mut bao = Command::new(&program);
         bao.args(["operator", "step-down"])

@@ -93,7 +93,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l force-conflicts 
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l standby-reads -d 'Let standbys answer reads, which relieves the leader'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l consistent-reads -d 'Let clients read their own writes, which is the default'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l lose-audit -d 'Move or restore the data although the release declares no audit device, and the source has some'
-complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l skip-entries -d 'For a server on Raft: pass without the keys that decrypt its entries. A damaged entry then goes unnoticed'
+complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l skip-entries -d 'For a server on Raft: pass without the keys that decrypt its entries'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -l json -d 'Print one JSON object per line instead of text'
 complete -c baoctl -n "__fish_baoctl_using_subcommand check" -s q -l quiet -d 'Print only failures and the summary'
@@ -990,7 +990,7 @@ complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l max-outage -d
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l approve -d 'Answer yes to the pause with this name in your runbook' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l approver -d 'Record this person as the one who has approved, beside the user of this process' -r
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l large -d 'Add a value that exceeds Raft\'s default limit of 1 MiB'
-complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l namespaces -d 'Add child namespaces. They need --runbook migrate-raft-direct or migrate-raft-fast'
+complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l namespaces -d 'Add child namespaces'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l ask-keys -d 'Ask for the unseal keys and the token at the terminal, with hidden input'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l standby-reads -d 'Let standbys answer reads, which relieves the leader'
 complete -c baoctl -n "__fish_baoctl_using_subcommand rehearse" -l consistent-reads -d 'Let clients read their own writes, which is the default'

@@ -35,6 +35,10 @@ path "sys/wrapping/wrap" { capabilities = ["update"] }
 path "sys/storage/raft/configuration" { capabilities = ["read"] }
 path "sys/storage/raft/autopilot/state" { capabilities = ["read"] }
 
+# With the next line, new members vote up to 9 s sooner. The run gives the setting its value back.
+#
+# path "sys/storage/raft/autopilot/configuration" { capabilities = ["read", "update"] }
+
 # All entries of each voter, for the comparison. A snapshot is encrypted and cannot be read without
 # the unseal shares.
 path "sys/storage/raft/snapshot" { capabilities = ["read"] }

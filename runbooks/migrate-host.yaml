@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../docs/runbook.schema.json
 #
 # Moves the server of one machine from file storage to one Raft voter: a systemd unit or a container.
-# baoctl writes the data as a Raft store beside it, as in migrate-raft-direct.yaml. So the server never runs empty, and a
+# baoctl writes the data as a Raft store beside it, as in migrate-raft.yaml. So the server never runs empty, and a
 # script that unseals it at its start finds the data that its key opens.
 # With --config baoctl starts no server, and leaves out the actions that need one.
 version: 1
@@ -10,15 +10,15 @@ title: File storage to Raft on the same machine
 operation: migrate-raft
 replicas: 1
 steps:
-  - id: backup
-    title: Check everything and back up the data
+  - id: snapshot
+    title: Check everything and back up the live data
     rollback: nothing to undo, the server is unchanged
     actions:
       - preflight: {}
       - back-up: {}
 
-  - id: test-keys
-    title: Test the keys or the seal on a trial Raft store, and preview the switch
+  - id: record-keys
+    title: Test the keys and the new server on a copy of the data
     rollback: nothing to undo, only the scratch node was changed
     actions:
       - read-keys: {}
@@ -26,8 +26,8 @@ steps:
       - trial-store: {}
       - preview-switch: {}
 
-  - id: switch
-    title: End all writes, copy the data and switch the configuration to Raft
+  - id: apply
+    title: End all writes, copy the data and apply Raft to the configuration
     rollback: possible until `baoctl cleanup`, without data loss
     actions:
       - suspend-automation: {}
@@ -38,8 +38,8 @@ steps:
       - copy-sealed-data: {include-raft-tls: true}
       - switch-to-raft: {}
 
-  - id: migrate
-    title: Write the data as the server's new Raft store
+  - id: init
+    title: "Write the data as the Raft store: clients return once it is unsealed"
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--export`, or on a host `--keep-writes`
     actions:
       - write-store: {}
@@ -57,7 +57,7 @@ steps:
       - compare-configuration: {}
       - compare-entries: {}
 
-  - id: finish
+  - id: land
     title: Start any service that was stopped with the server
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--export`, or on a host `--keep-writes`
     actions:

@@ -1,16 +1,16 @@
 # yaml-language-server: $schema=../docs/runbook.schema.json
 #
-# Moves a server on file storage to Raft. All voters form a temporary cluster before the data is restored into it, so
-# that clients are served by all of them from the start.
-# migrate-raft-fast.yaml restores first: its outage is shorter, but one voter serves until the others have joined.
+# Moves a server on file storage to Raft. baoctl writes the Raft store of the first member itself, and clients return
+# to that member before the others join. The format of that store is internal to OpenBao, so the server's own version
+# opens one before the outage. If it cannot, migrate-by-restore.yaml and operator-migrate.yaml remain.
 version: 1
 name: migrate-raft
-title: File storage to Raft, join before restore
+title: File storage to Raft
 operation: migrate-raft
 replicas: 3
 steps:
-  - id: backup
-    title: Snapshot the live data, after checking everything
+  - id: snapshot
+    title: Check everything and back up the live data
     rollback: nothing to undo, the server is unchanged
     manual: [back-up-volume]
     actions:
@@ -18,64 +18,67 @@ steps:
       - back-up: {}
       - list-clients: {}
 
-  - id: test-keys
-    title: Record keys, test them with a trial restore, and preview the switch
+  - id: record-keys
+    title: Test the keys and the new server on a copy of the data
     rollback: removes the run's NetworkPolicy, if it added one; the server is unchanged
     actions:
       - read-keys: {}
       - trial-restore: {}
+      - trial-store: {}
       - preview-switch: {}
       - open-ports: {}
       - back-up-volume: {}
 
-  - id: switch
-    title: Apply Raft to the release, after sealing the source and copying its data
+  - id: apply
+    title: "Seal the source, copy its data and apply Raft: the outage starts"
     rollback: possible until `baoctl cleanup`, without data loss
     actions:
-      - preview-switch: {}
+      - preview-switch: {replicas: 1}
       - prepare-followers: {}
       - open-ports: {}
       - suspend-automation: {}
+      - route-to-first: {}
       - stash-unseal-key: {}
       - stop-other-cluster: {}
       - seal-source: {}
       - write-migration-lock: {}
       - copy-sealed-data: {include-raft-tls: true}
-      - switch-to-raft: {}
-      - replace-source: {}
-      - await-storage: {storage: raft}
+      - switch-to-raft: {replicas: 1}
 
   - id: init
-    title: Init a temporary cluster, exactly once
-    rollback: possible until `baoctl cleanup`, without data loss
-    actions:
-      - init: {}
-      - unseal: {members: first, key: temporary}
-
-  - id: join
-    title: Join the followers to the temporary cluster
-    rollback: possible until `baoctl cleanup`, without data loss
-    actions:
-      - join: {}
-
-  - id: unseal
-    title: Unseal every member and wait until all of them vote
-    rollback: possible until `baoctl cleanup`, without data loss
-    actions:
-      - unseal: {members: followers, key: temporary}
-      - await-voters: {}
-
-  - id: restore
-    title: Restore the data and unseal it with the old keys
+    title: "Start the first member on Raft with the data: clients return"
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
-      - restore: {rewind-to: init}
-      - unseal: {members: all, key: old}
+      - write-store: {}
+      - replace-source: {}
+      - await-storage: {storage: raft}
+      - unseal: {members: first, key: old}
       - return-unseal-key: {}
       - delete-temporary-keys: {}
 
+  - id: join
+    title: Start any followers, which find the leader
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
+    actions:
+      - switch-to-raft: {}
+      - await-storage: {storage: raft}
+      - join: {}
+
+  - id: unseal
+    title: Unseal the followers, which load the leader's data
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
+    actions:
+      - unseal: {members: followers, key: old}
+
+  - id: restore
+    title: Wait until every member has the data and votes
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
+    actions:
+      - route-to-all: {}
+      - await-voters: {}
+
   - id: verify
-    title: Verify every entry on every voter against the source
+    title: Compare every entry on every voter with the source
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     manual: [check-clients]
     actions:
@@ -84,8 +87,8 @@ steps:
       - compare-entries: {}
       - sync-clients: {}
 
-  - id: finish
-    title: Land the change in Git with --repo, resume the Jobs and test backups
+  - id: land
+    title: Resume the Jobs, test backups, and with --repo commit to Git
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     manual: [update-git]
     actions:

@@ -1,75 +1,80 @@
 # yaml-language-server: $schema=../docs/runbook.schema.json
 #
-# Moves the data of a HashiCorp Vault to the empty release of OpenBao beside it. The new members start while the Vault
-# still serves; the rest is as in migrate-raft.yaml. The Vault is stopped with its data as it was, and a rollback starts
-# it again. One on Raft is not sealed: all its members stop at `seal-source`, and the newest store is copied.
+# Moves the data of a HashiCorp Vault to the empty release of OpenBao beside it, by a written store as in
+# migrate-raft.yaml. The Vault is stopped with its data as it was, and a rollback starts it again. One on Raft is not
+# sealed: all its members stop at `seal-source`, and the newest store is copied.
 version: 1
 name: migrate-vault
 title: From Vault or OpenBao to a separate OpenBao release
 operation: migrate-vault
 replicas: 3
 steps:
-  - id: backup
+  - id: snapshot
     title: Check everything and back up the live data of the source
     rollback: nothing to undo, the source is unchanged
     actions:
       - preflight: {}
       - back-up: {}
 
-  - id: test-keys
-    title: Test the unseal keys with a trial restore, and preview the switch
+  - id: record-keys
+    title: Test the keys and the new server on a copy of the data
     rollback: removes the run's NetworkPolicy, if it added one; the source is unchanged
     actions:
       - read-keys: {}
       - trial-restore: {}
+      - trial-store: {}
       - preview-switch: {}
       - open-ports: {}
 
-  - id: switch
-    title: Start empty Raft members, then stop the source and copy its data
+  - id: apply
+    title: "Apply Raft, then stop the source and copy its data: the outage starts"
     rollback: possible until `baoctl cleanup`, without data loss
     actions:
-      - preview-switch: {}
+      - preview-switch: {replicas: 1}
       - prepare-followers: {}
       - open-ports: {}
       - suspend-automation: {}
+      - route-to-first: {}
       - stash-unseal-key: {}
-      - switch-to-raft: {}
-      - await-storage: {storage: raft}
+      - switch-to-raft: {replicas: 1}
       - seal-source: {}
       - write-migration-lock: {}
       - copy-sealed-data: {include-raft-tls: true}
       - stop-source: {}
 
   - id: init
-    title: Initialise a temporary cluster
-    rollback: possible until `baoctl cleanup`, without data loss
-    actions:
-      - init: {}
-      - unseal: {members: first, key: temporary}
-
-  - id: join
-    title: Join the followers to the temporary cluster
-    rollback: possible until `baoctl cleanup`, without data loss
-    actions:
-      - join: {}
-
-  - id: unseal
-    title: Unseal every member and wait until all of them vote
-    rollback: possible until `baoctl cleanup`, without data loss
-    actions:
-      - unseal: {members: followers, key: temporary}
-      - await-voters: {}
-
-  - id: restore
-    title: Restore the data and unseal it with the keys of the source
+    title: "Start the first member on Raft with the data: clients return"
     rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
     actions:
-      - restore: {rewind-to: init}
-      - unseal: {members: all, key: old}
+      - write-store: {}
+      - replace-source: {}
+      - await-storage: {storage: raft}
+      - unseal: {members: first, key: old}
       - take-services: {}
       - return-unseal-key: {}
       - delete-temporary-keys: {}
+
+  - id: join
+    title: Start any followers, which find the leader
+    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    actions:
+      - switch-to-raft: {}
+      - await-storage: {storage: raft}
+      - join: {}
+
+  - id: unseal
+    title: Unseal the followers, which load the leader's data
+    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    actions:
+      - unseal: {members: followers, key: old}
+
+  - id: restore
+    title: Wait until every member has the data and votes
+    rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
+    actions:
+      - route-to-all: {}
+      - take-services: {}
+      - await-voters: {}
 
   - id: verify
     title: Compare every entry on every voter with the source
@@ -80,7 +85,7 @@ steps:
       - compare-configuration: {}
       - compare-entries: {}
 
-  - id: finish
+  - id: land
     title: Resume the suspended Jobs
     rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
     manual: [update-git]

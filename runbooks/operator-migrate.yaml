@@ -9,7 +9,7 @@ title: File storage to Raft with `bao operator migrate`, offline
 operation: migrate-raft
 replicas: 3
 steps:
-  - id: backup
+  - id: snapshot
     title: Check everything and back up the live data
     rollback: nothing to undo, the server is unchanged
     manual: [back-up-volume]
@@ -18,8 +18,8 @@ steps:
       - back-up: {}
       - list-clients: {}
 
-  - id: test-keys
-    title: Test the unseal keys with a trial restore, and preview the switch
+  - id: record-keys
+    title: Test the keys and the new server on a copy of the data
     rollback: removes the run's NetworkPolicy, if it added one; the server is unchanged
     actions:
       - read-keys: {}
@@ -28,8 +28,8 @@ steps:
       - open-ports: {}
       - back-up-volume: {}
 
-  - id: switch
-    title: Seal the source, copy its data and switch the release to one Raft member
+  - id: apply
+    title: "Seal the source, copy its data and apply Raft: the outage starts"
     rollback: possible until `baoctl cleanup`, without data loss
     actions:
       - preview-switch: {replicas: 1}
@@ -44,8 +44,8 @@ steps:
       - copy-sealed-data: {}
       - switch-to-raft: {replicas: 1}
 
-  - id: migrate
-    title: Migrate the data to a Raft store and unseal it with the old keys
+  - id: init
+    title: "Start the first member on what `bao` has migrated: clients return"
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
       - operator-migrate: {}
@@ -56,7 +56,7 @@ steps:
       - delete-temporary-keys: {}
 
   - id: join
-    title: Start every member and join it to the leader
+    title: Start any followers, which find the leader
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
       - switch-to-raft: {}
@@ -64,10 +64,15 @@ steps:
       - join: {}
 
   - id: unseal
-    title: Unseal every member and wait until all of them vote
+    title: Unseal the followers, which load the leader's data
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
       - unseal: {members: followers, key: old}
+
+  - id: restore
+    title: Wait until every member has the data and votes
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
+    actions:
       - route-to-all: {}
       - await-voters: {}
 
@@ -81,8 +86,8 @@ steps:
       - compare-entries: {}
       - sync-clients: {}
 
-  - id: finish
-    title: Resume the suspended Jobs, test the backup Jobs, and with --repo commit the change to Git
+  - id: land
+    title: Resume the Jobs, test backups, and with --repo commit to Git
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     manual: [update-git]
     actions:

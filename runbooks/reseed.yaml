@@ -9,7 +9,7 @@ title: A new Raft cluster with new keys and no data, filled by your Jobs
 operation: reseed
 replicas: 3
 steps:
-  - id: backup
+  - id: snapshot
     title: Check everything, confirm that the data may be lost, and back it up
     rollback: nothing to undo, the server is unchanged
     manual: [back-up-volume]
@@ -18,7 +18,7 @@ steps:
       - abandon-data: {}
       - back-up: {}
 
-  - id: test-keys
+  - id: record-keys
     title: Test the old unseal keys with a trial restore, and preview the switch
     rollback: removes the run's NetworkPolicy, if it added one; the server is unchanged
     actions:
@@ -27,7 +27,7 @@ steps:
       - preview-switch: {}
       - open-ports: {}
 
-  - id: switch
+  - id: apply
     title: Seal the source, copy its data and switch the release to one Raft member
     rollback: possible until `baoctl cleanup`, without data loss
     actions:
@@ -82,7 +82,7 @@ steps:
       - await-voters: {}
       - list-lost-data: {}
 
-  - id: finish
+  - id: land
     title: Resume the suspended Jobs
     rollback: possible until `baoctl cleanup`; loses what clients write after the unseal (`--export` saves it)
     manual: [update-git]

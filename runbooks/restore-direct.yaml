@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../docs/runbook.schema.json
 #
-# Restores a Raft snapshot into a release whose members hold no data, by a written store as in migrate-raft-direct.yaml.
+# Restores a Raft snapshot into a release whose members hold no data, by a written store as in migrate-raft.yaml.
 # `baoctl restore` follows it by default. It needs no temporary cluster, so it also suits servers that unseal themselves.
 version: 1
 name: restore-direct
@@ -8,13 +8,13 @@ title: Raft snapshot to an empty release, by writing the Raft store directly
 operation: restore
 replicas: 3
 steps:
-  - id: check
+  - id: snapshot
     title: Check the snapshot, and that the release holds no data
     rollback: nothing to undo
     actions:
       - preflight: {}
 
-  - id: test-keys
+  - id: record-keys
     title: Test the keys or the seal on a trial Raft store, and preview the switch
     rollback: removes the run's NetworkPolicy, if it added one; the server is unchanged
     actions:
@@ -24,7 +24,7 @@ steps:
       - preview-switch: {}
       - open-ports: {}
 
-  - id: switch
+  - id: apply
     title: Prepare the snapshot and switch the release to one Raft member
     rollback: possible; the release is empty again afterwards
     actions:
@@ -72,7 +72,7 @@ steps:
       - await-voters: {}
       - compare-entries: {}
 
-  - id: finish
+  - id: land
     title: Resume the suspended Jobs
     rollback: impossible once a member is unsealed, because there is no older data to return to
     manual: [update-git]

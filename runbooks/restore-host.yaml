@@ -8,13 +8,13 @@ title: Raft snapshot to the empty server of this machine
 operation: restore
 replicas: 1
 steps:
-  - id: check
+  - id: snapshot
     title: Check the snapshot, and that the server holds no data
     rollback: nothing to undo
     actions:
       - preflight: {}
 
-  - id: test-keys
+  - id: record-keys
     title: Test the keys or the seal on a trial Raft store, and preview the switch
     rollback: nothing to undo, only the scratch node was changed
     actions:
@@ -23,7 +23,7 @@ steps:
       - trial-store: {}
       - preview-switch: {}
 
-  - id: switch
+  - id: apply
     title: Prepare the snapshot and switch the configuration to Raft
     rollback: possible; the server is empty again afterwards
     actions:
@@ -50,7 +50,7 @@ steps:
       - await-voters: {}
       - compare-entries: {}
 
-  - id: finish
+  - id: land
     title: Start any service that was stopped with the server
     rollback: impossible once a member is unsealed, because there is no older data to return to
     actions:

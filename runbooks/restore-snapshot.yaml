@@ -1,20 +1,20 @@
 # yaml-language-server: $schema=../docs/runbook.schema.json
 #
 # Restores a Raft snapshot (`bao operator raft snapshot save`) into a release whose members hold no data: after the loss
-# of a cluster, or to rehearse that. The order is that of migrate-raft.yaml.
+# of a cluster, or to rehearse that. The order is that of migrate-by-restore.yaml.
 version: 1
 name: restore-snapshot
 title: Raft snapshot to an empty release, join before restore
 operation: restore
 replicas: 3
 steps:
-  - id: check
+  - id: snapshot
     title: Check the snapshot, and that the release holds no data
     rollback: nothing to undo
     actions:
       - preflight: {}
 
-  - id: test-keys
+  - id: record-keys
     title: Test the unseal keys with a trial restore, and preview the switch
     rollback: removes the run's NetworkPolicy, if it added one; the server is unchanged
     actions:
@@ -23,7 +23,7 @@ steps:
       - preview-switch: {}
       - open-ports: {}
 
-  - id: switch
+  - id: apply
     title: Prepare the snapshot and start empty Raft members
     rollback: possible; the release is empty again afterwards
     actions:
@@ -73,7 +73,7 @@ steps:
       - await-voters: {}
       - compare-entries: {}
 
-  - id: finish
+  - id: land
     title: Resume the suspended Jobs
     rollback: impossible once a member is unsealed, because there is no older data to return to
     manual: [update-git]

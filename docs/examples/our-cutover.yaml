@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../runbook.schema.json
 version: 1
 name: our-cutover
-extends: migrate-raft-direct    # without it: the runbook that the command would follow
+extends: migrate-raft    # without it: the runbook that the command would follow
 before:
   outage:
     - command: {title: no change freeze, run: [./freeze.sh], impact: read}

@@ -3,9 +3,9 @@
 # A change record and an approval before the outage. Programs are relative to this file.
 version: 1
 name: with-change-record
-extends: migrate-raft-fast
+extends: migrate-raft
 after:
-  test-keys:
+  record-keys:
     - command:
         title: open a change record
         run: [./change-record.sh, open]

@@ -9,11 +9,9 @@ use clap::Args;
 use super::paths::{absolute, check_readable};
 use super::reads::WantedCluster;
 use crate::attach::{self, Host, Viewer};
-use crate::session::{
-    Chain, CommandError, Exit, OpenTarget, OrExit, Result, check_range, load_runbook,
-};
+use crate::session::{Chain, CommandError, Exit, OpenTarget, OrExit, Result, load_runbook};
 use crate::ui::{self, Clock, Output};
-use baoctl_actions::operation::{RunKind, choose_route, command_of, kind_of};
+use baoctl_actions::operation::{RunKind, command_of, kind_of};
 use baoctl_actions::runbook::{Extension, Loaded};
 use baoctl_checks::context::{JOIN_CLUSTER, RepositorySource, RunInputs, SnapshotSource, Source};
 use baoctl_engine::{GivenAnswers, StepRange, fact};
@@ -134,30 +132,6 @@ impl RunbookArgs {
             joins: plan.has(JOIN_CLUSTER),
             allows_standby_reads: self.standby_reads,
         }
-    }
-
-    /// Replaces the default runbook where the source needs another route, and says so.
-    ///
-    /// A command that names a step of the default runbook keeps that.
-    pub(super) async fn choose_route(
-        &self,
-        default: Loaded,
-        target: &OpenTarget,
-        range: &StepRange,
-    ) -> Result<Loaded> {
-        if self.runbook.is_some() {
-            return Ok(default);
-        }
-        let Some((name, why)) = choose_route(&default.runbook.name, target.platform.as_ref()).await
-        else {
-            return Ok(default);
-        };
-        let chosen = self.set_voters(load_runbook(name)?)?;
-        if check_range(&chosen, range, None).is_err() {
-            return Ok(default);
-        }
-        ui::print_note(&format!("{why}: using the runbook {name}"));
-        Ok(chosen)
     }
 
     /// Sets the number of voters of the loaded runbook, if there is one.

@@ -25,7 +25,6 @@ use baoctl_checks::context::{Context, DataOrigin, RunInputs};
 use baoctl_checks::{check, context};
 use baoctl_core::event::{Fanout, Level};
 use baoctl_core::model::{Finding, Mode, Verdict};
-use baoctl_engine::StepRange;
 
 /// Run the preflight checks, or check the health of a cluster on Raft
 ///
@@ -158,9 +157,7 @@ pub(super) async fn run(mut args: Args) -> Result<Exit> {
         &mut session.options.inputs,
     ))
     .await?;
-    let all = StepRange::default();
-    let chosen = args.runbook.choose_route(runbook, &session.target, &all);
-    session.runbook = args.runbook.extend(chosen.await?)?;
+    session.runbook = args.runbook.extend(runbook)?;
     RunSession::check_hooks(&session.runbook, &session.target)?;
     let output = args.output.open();
     let ctx = session.create_context(output.observer());

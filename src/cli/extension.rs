@@ -11,7 +11,7 @@ impl RunbookArgs {
     /// Sets a file with hooks aside. Its `extends` takes the place of the flag, if it is for this command and platform.
     pub(super) fn split_extension(&mut self, kind: RunKind, platform: PlatformKind) -> Result<()> {
         let found = self.runbook.as_deref().map(Extension::find).transpose();
-        let Some(extension) = found.or_exit(Exit::Usage, &AFTER_BAD_RUNBOOK)?.flatten() else {
+        let Some(mut extension) = found.or_exit(Exit::Usage, &AFTER_BAD_RUNBOOK)?.flatten() else {
             if self.extends.is_some() {
                 let why = "--extends needs a --runbook FILE that has hooks and no steps";
                 return Exit::Usage.refuse(why, "the same command without --extends");
@@ -21,6 +21,7 @@ impl RunbookArgs {
         self.runbook = None;
         if let Some(base) = &self.extends {
             Loaded::named(base).or_exit(Exit::Usage, &AFTER_BAD_RUNBOOK[..1])?;
+            extension.set_base(base);
             self.runbook = Some(base.clone());
         } else if let Some(base) = extension.base() {
             // A host has a route of its own for these.

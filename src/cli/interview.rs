@@ -1,15 +1,13 @@
-//! Asks the operator at a terminal for what a command line lacks: target, keys, route and reads.
+//! Asks the operator at a terminal for what a command line lacks: target and keys.
 //!
 //! Each answer is a flag. The last question is followed by the whole command, for the next time.
 
 mod earlier_runs;
 mod keys;
 mod release;
-mod route;
 mod target;
 
 pub(super) use self::keys::{KeysNeed, ask_keys};
-pub(super) use self::route::ask_route;
 pub(super) use self::target::{ask_target, find_flag, lacks_target};
 use super::command_line::format_arguments;
 use crate::session::{CommandError, Exit, Result};

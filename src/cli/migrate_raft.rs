@@ -9,12 +9,12 @@ use baoctl_platform::stores::offline::FILE_ASIDE;
 
 /// Move a server from file storage to a Raft cluster
 ///
-/// While clients are served, it restores a backup on a temporary server and tests your keys. Then it asks you to type the
-/// namespace, and the outage starts. You can stop it at any time: `baoctl resume` continues, `baoctl rollback` returns to
-/// the old storage.
+/// It has nine steps: snapshot, record-keys, apply, init, join, unseal, restore, verify, land. While clients are served, it
+/// tests your keys on a copy of the data. Then it asks you to type the namespace, and the outage starts. Clients return in
+/// the step init. You can stop it at any time: `baoctl resume` continues, `baoctl rollback` returns to the old storage.
 ///
-/// At a terminal it asks for what the flags do not say: the server, its keys and the route. With --yes, with
-/// --json or without a terminal it asks for none of these, and follows the nine steps of the runbook migrate-raft.
+/// At a terminal it asks for what the flags do not say: the server and its keys. With --yes, with --json or without a
+/// terminal it asks for neither.
 ///
 /// A server with auto-unseal keeps its seal, and needs no recovery keys: see `baoctl docs auto-unseal`.
 ///
@@ -36,10 +36,7 @@ Examples:
   baoctl migrate-raft --context prod -n vault --dry-run
 
   # Test keys and data now, and start the outage later with `baoctl resume`
-  baoctl migrate-raft --context prod -n vault --until test-keys
-
-  # The shortest outage: one member serves first, two join later
-  baoctl migrate-raft --context prod -n vault --runbook migrate-raft-direct
+  baoctl migrate-raft --context prod -n vault --until record-keys
 
   # One member instead of three, on a cluster with a single node; `baoctl scale` adds others later
   baoctl migrate-raft --context prod -n vault --voters 1

@@ -20,7 +20,7 @@ Examples:
   baoctl check --vault vault --context prod -n vault --keys-file keys.json
 
   # Test keys and data now, and start the outage later with `baoctl resume`
-  baoctl migrate-vault --context prod -n vault --keys-file keys.json --until test-keys
+  baoctl migrate-vault --context prod -n vault --keys-file keys.json --until record-keys
 
   # Releases with other names
   baoctl migrate-vault --vault secrets --release bao --context prod -n vault --keys-file keys.json")]

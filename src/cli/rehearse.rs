@@ -112,7 +112,7 @@ struct SampleArgs {
     /// Add a value that exceeds Raft's default limit of 1 MiB
     #[arg(long)]
     large: bool,
-    /// Add child namespaces. They need --runbook migrate-raft-direct or migrate-raft-fast
+    /// Add child namespaces
     #[arg(long)]
     namespaces: bool,
     /// Number of unseal shares
@@ -229,9 +229,8 @@ async fn migrate(
     {
         let why = "no protected member can use this seal, so the rehearsal ends after the test on a scratch server";
         host.note(Level::Info, why);
-        range.until = Some("test-keys".to_owned());
+        range.until = Some("record-keys".to_owned());
     }
-    let runbook = args.runbook.choose_route(runbook, &target, &range).await?;
     let runbook = args.runbook.extend(runbook)?;
     let keys_file = absolute("--keys-file", args.keys.lasting_file())?;
     let options = RunOptions {

@@ -12,7 +12,7 @@ use super::args::{
 };
 use super::backup::resume_schedule;
 use super::command_line::print_command;
-use super::interview::{KeysNeed, ask_route};
+use super::interview::KeysNeed;
 use super::offline::{OfflineWork, check_resume, prepare_migration};
 use super::reads::choose_reads;
 use super::target::{PlatformKind, TargetArgs};
@@ -177,7 +177,7 @@ impl StartArgs {
         let range = self.steps.range();
         check_range(&runbook, &range, None)?;
         // A wrong hook is refused before the first question.
-        self.runbook.extend(runbook.clone())?;
+        let runbook = self.runbook.extend(runbook)?;
         let members = runbook.runbook.replicas;
         let opened = self
             .target
@@ -188,7 +188,6 @@ impl StartArgs {
         if interrupts {
             target.inputs.vault = None;
         }
-        let mut runbook = self.runbook.choose_route(runbook, &target, &range).await?;
         let mut own = own(&target)?;
         let has_own_flags = own != RunInputs::default();
         own.snapshot = add_cluster_id(own.snapshot, (&target, &chain));
@@ -207,11 +206,6 @@ impl StartArgs {
             KeysNeed::None
         };
         let mut options = self.run.options(&target, own, need).await?;
-        if is_free && self.run.may_offer() {
-            let asked = ask_route(runbook, (&self.runbook, &target), &options.range, &options);
-            runbook = Box::pin(asked).await?;
-        }
-        let runbook = self.runbook.extend(runbook)?;
         if !ON_RAFT.contains(&command.name) && kind != RunKind::Overwrite {
             let wanted = self.runbook.describe_cluster(&runbook);
             Box::pin(choose_reads(&target, &chain, wanted, &mut options.inputs)).await?;

@@ -31,7 +31,7 @@ use baoctl_storage::DigestReader;
 /// Estimate the outage on the live data, and change nothing
 ///
 /// Each round copies the live data, converts it and compares it with the last copy: so you see how much changes, and how
-/// long an outage would be now. The estimate needs a trial restore first: `baoctl migrate-raft --until test-keys`.
+/// long an outage would be now. The estimate needs a trial restore first: `baoctl migrate-raft --until record-keys`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
@@ -122,7 +122,7 @@ pub(super) async fn run(args: Args) -> Result<Exit> {
             (Some(_), None, _) => {
                 let named = join_flags([("runbook", args.runbook)]);
                 let why = "no estimate yet: run a trial restore first, which measures the server";
-                let trial = format!("migrate-raft{named} --until test-keys");
+                let trial = format!("migrate-raft{named} --until record-keys");
                 return Err(target.error(Exit::Preflight, why, &[&trial]));
             }
             (Some(limit), Some(outage), None) => {

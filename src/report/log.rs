@@ -133,7 +133,10 @@ impl Log {
                 &format!("**the outage ended** after {outage}")
             }
             Mark::OutageCancelled => "**the outage was cancelled**: the source serves as before",
-            Mark::RestoreReceived | Mark::NamespacesMoved => return,
+            Mark::RestoreReceived
+            | Mark::NamespacesMoved
+            | Mark::StabilizationShortened
+            | Mark::StabilizationRestored => return,
         };
         self.add_action(at, text);
     }

@@ -64,7 +64,10 @@ pub fn describe_mark(mark: Mark, state: &State) -> Option<Event> {
             seconds: 0.0,
             at_least: None,
         },
-        Mark::RestoreReceived | Mark::NamespacesMoved => return None,
+        Mark::RestoreReceived
+        | Mark::NamespacesMoved
+        | Mark::StabilizationShortened
+        | Mark::StabilizationRestored => return None,
     })
 }
 

@@ -63,7 +63,7 @@ fn disk_full() -> Failure {
     Failure {
         needs_rollback: false,
         outcome: None,
-        step: Some("backup".to_owned()),
+        step: Some("snapshot".to_owned()),
         message: "1 of 23 checks failed: space-run-directory".to_owned(),
         checks: vec![Finding {
             id: "space-run-directory".to_owned(),
@@ -85,7 +85,7 @@ fn report_of_failed_run_has_reason_and_server() {
     let text = format_report(&path).unwrap();
     let expected = [
         "| server | https://openbao.vault.svc:8200 |",
-        "**Failed** in step backup (exit code 5): 1 of 23 checks failed: space-run-directory",
+        "**Failed** in step snapshot (exit code 5): 1 of 23 checks failed: space-run-directory",
         "- space-run-directory: the disk is full (make room)",
         "| space-run-directory | room | fail | the disk is full | make room |",
         "Changed: nothing on the server",
@@ -107,7 +107,7 @@ fn finished_rehearsal_has_no_leftovers() {
     rehearsal.mode = Mode::Rehearsal;
     let mut journal = Journal::create(&path, rehearsal).unwrap();
     let lock = result(
-        "switch",
+        "apply",
         5,
         "write-migration-lock",
         ActionStatus::AlreadyDone,
@@ -125,14 +125,14 @@ fn finished_rehearsal_has_no_leftovers() {
 #[test]
 fn report_of_rolled_back_run_has_reason() {
     let directory = tempfile::tempdir().unwrap();
-    let began = result("switch", 0, "preview-switch", ActionStatus::AlreadyDone);
+    let began = result("apply", 0, "preview-switch", ActionStatus::AlreadyDone);
     let path = write_journal(
         directory.path(),
         vec![
             began,
             Record::Stopped(disk_full()),
             Record::Confirmed {
-                step: "switch".to_owned(),
+                step: "apply".to_owned(),
                 question: "roll back 1 action".to_owned(),
                 approved_by: "ops@host at the terminal".to_owned(),
             },
@@ -161,7 +161,7 @@ fn report_of_a_rescue_says_whether_clients_are_served() {
         was_down: true,
         ..Source::default()
     };
-    let mut checked = result("backup", 0, "preflight", ActionStatus::AlreadyDone);
+    let mut checked = result("snapshot", 0, "preflight", ActionStatus::AlreadyDone);
     if let Record::Result { facts, .. } = &mut checked {
         let source = serde_json::to_value(source).unwrap();
         facts.insert(Source::NAME.to_owned(), source);
@@ -193,7 +193,7 @@ fn report_of_automatic_rollback_has_reason_and_outage() {
         directory.path(),
         vec![
             mark(Mark::OutageStarted),
-            result("switch", 0, "preview-switch", ActionStatus::AlreadyDone),
+            result("apply", 0, "preview-switch", ActionStatus::AlreadyDone),
             Record::RollingBack {
                 lost_writes: None,
                 why: why.to_owned(),
@@ -219,7 +219,7 @@ fn report_of_automatic_rollback_has_reason_and_outage() {
 fn report_of_finished_run_has_leftovers_and_checksums() {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("final.tar"), "").unwrap();
-    let mut backed_up = result("backup", 1, "back-up", ActionStatus::AlreadyDone);
+    let mut backed_up = result("snapshot", 1, "back-up", ActionStatus::AlreadyDone);
     if let Record::Result { facts, .. } = &mut backed_up {
         let backup = Backup {
             timings: Timings::default(),
@@ -242,7 +242,7 @@ fn report_of_finished_run_has_leftovers_and_checksums() {
                 mark: Mark::OutageStarted,
             },
             result(
-                "switch",
+                "apply",
                 5,
                 "write-migration-lock",
                 ActionStatus::AlreadyDone,
@@ -250,7 +250,7 @@ fn report_of_finished_run_has_leftovers_and_checksums() {
             Record::Mark {
                 mark: Mark::OutageEnded,
             },
-            result("finish", 0, "resume-automation", ActionStatus::AlreadyDone),
+            result("land", 0, "resume-automation", ActionStatus::AlreadyDone),
             Record::Finished,
         ],
     );
@@ -283,7 +283,7 @@ fn task_is_left_out_if_the_run_knows_it_to_be_done() {
         }
         let mark = |mark| Record::Mark { mark };
         let switch = Record::Intent {
-            action: ActionId::new("switch", 0, "switch-to-raft"),
+            action: ActionId::new("apply", 0, "switch-to-raft"),
             calls: Vec::new(),
             facts: BTreeMap::new(),
             serves_clients: false,
@@ -291,9 +291,9 @@ fn task_is_left_out_if_the_run_knows_it_to_be_done() {
         let records = vec![
             mark(Mark::OutageStarted),
             switch,
-            result("switch", 0, "switch-to-raft", ActionStatus::Done),
+            result("apply", 0, "switch-to-raft", ActionStatus::Done),
             mark(Mark::OutageEnded),
-            result("finish", 0, "resume-automation", ActionStatus::AlreadyDone),
+            result("land", 0, "resume-automation", ActionStatus::AlreadyDone),
             last,
             Record::Finished,
         ];
@@ -341,7 +341,7 @@ fn report_shows_comparison_outage_steps_and_calls() {
         facts.insert(EntryComparison::NAME.to_owned(), value);
     }
     let seal = Record::Intent {
-        action: ActionId::new("switch", 5, "seal-source"),
+        action: ActionId::new("apply", 5, "seal-source"),
         calls: vec!["openbao-0: PUT sys/seal".to_owned()],
         facts: BTreeMap::new(),
         serves_clients: false,
@@ -353,7 +353,7 @@ fn report_shows_comparison_outage_steps_and_calls() {
             Record::Mark {
                 mark: Mark::OutageStarted,
             },
-            result("switch", 5, "seal-source", ActionStatus::Done),
+            result("apply", 5, "seal-source", ActionStatus::Done),
             Record::Rewound {
                 from: "restore".to_owned(),
                 to: "init".to_owned(),
@@ -379,7 +379,7 @@ fn report_shows_comparison_outage_steps_and_calls() {
         "| identical | 200 | same key, same bytes |",
         "| missing | 0 | in the source and not in the cluster |",
         "** | the 203 entries of the source, and those that only the cluster has |",
-        "| switch/seal-source | 0.",
+        "| apply/seal-source | 0.",
         "| **all** | **",
         "seal-source: calls\n\n  ```text\n  openbao-0: PUT sys/seal\n  ```\n",
         "seal-source: done in 1.0 s: effect of seal-source",

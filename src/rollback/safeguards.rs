@@ -4,7 +4,6 @@ use async_trait::async_trait;
 
 use super::Rollback;
 use baoctl_actions::action::{credentials, new_cluster};
-use baoctl_actions::operation;
 use baoctl_checks::context::{self, Context};
 use baoctl_engine::{Engine, Result, RollbackOptions, RunOutcome, Safeguards};
 
@@ -27,10 +26,6 @@ impl Safeguards for ClusterSafeguards {
 
     async fn warn_of_outage(&self, ctx: &Context, seconds: Option<f64>) -> Option<String> {
         credentials::warn_of_outage(ctx, seconds).await
-    }
-
-    fn find_faster_runbook(&self, name: &str) -> Option<&'static str> {
-        operation::faster_runbook(name)
     }
 
     async fn roll_back(

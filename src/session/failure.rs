@@ -8,8 +8,9 @@ use super::next_command::{
 use super::serving::{blocks_new_run, describe_changes};
 use super::{Exit, RunCommand, RunSession, join_flags};
 use crate::rollback::Rollback;
+use baoctl_actions::action::OTHER_MIGRATIONS;
 use baoctl_actions::action::has_property;
-use baoctl_actions::operation::{RunKind, command_of, faster_runbook};
+use baoctl_actions::operation::{RunKind, command_of};
 use baoctl_checks::context::RunInputs;
 use baoctl_checks::context::{self, DataOrigin, Remedy};
 use baoctl_checks::contract::Property;
@@ -298,8 +299,10 @@ fn restart_commands(
         target.command("report"),
         format!("{start} --max-outage TIME    # with a longer time"),
     ];
-    if let Some(fast) = faster_runbook(&runbook.runbook.name)
-        && let Some(fast) = replace_runbook(runbook, fast)
+    let default = command_of(RunKind::Migrate).runbook;
+    let route = runbook.base().unwrap_or(&runbook.runbook.name);
+    if OTHER_MIGRATIONS.contains(&route)
+        && let Some(fast) = replace_runbook(runbook, default)
     {
         let fast = target.command(&start_command(&fast, inputs));
         let limit = limit_flag(session, state);

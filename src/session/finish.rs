@@ -24,7 +24,6 @@ use crate::report::{
     describe_cleanup, describe_mark, describe_rollback, judge_addresses, summarize, write_report,
 };
 use baoctl_actions::operation::{self, Service};
-use baoctl_actions::runbook::Loaded;
 use baoctl_checks::context::{Context, Marker, Remedy};
 use baoctl_core::event::{AutoApprove, Banner, Event, Level, Observer, Operator};
 use baoctl_core::journal::State;
@@ -160,7 +159,7 @@ impl RunSession {
         let mut notes = if self.is_resumed {
             state.and_then(describe_max_outage).into_iter().collect()
         } else {
-            notes(&self.runbook)
+            Vec::from_iter(self.runbook.warnings.iter().map(ToString::to_string))
         };
         let trial = engine.plan.actions().find(|it| it.kind == "trial-restore");
         let will_estimate =
@@ -394,14 +393,6 @@ pub fn describe_max_outage(state: &State) -> Option<String> {
         )),
         None => None,
     }
-}
-
-fn notes(runbook: &Loaded) -> Vec<String> {
-    let warnings = runbook.warnings.iter().map(ToString::to_string);
-    let faster = operation::faster_runbook(&runbook.runbook.name).map(|name| {
-        format!("for a shorter outage, use `--runbook {name}`: it needs no temporary cluster")
-    });
-    warnings.chain(faster).collect()
 }
 
 /// Shows each mark as an event once it is recorded.

@@ -187,11 +187,13 @@ mod tests {
             Some(start_command(&other, &RunInputs::default()))
         };
         let pause = "- pause: {question: Agreed?}";
-        let hooks = format!("version: 1\nname: ours\nbefore:\n  restore:\n    {pause}\n");
-        let (fast, path) = ("migrate-raft-fast", file.path().display());
+        let hooks = format!(
+            "version: 1\nname: ours\nextends: restore-snapshot\nbefore:\n  restore:\n    {pause}\n"
+        );
+        let (fast, path) = ("migrate-by-restore", file.path().display());
         let kept = format!("migrate-raft --runbook {path} --extends {fast}");
         assert_eq!(offer(&hooks, fast), Some(kept));
-        assert_eq!(offer(&hooks, "migrate-raft-direct"), None);
+        assert_eq!(offer(&hooks, "migrate-raft"), None);
         let own = Loaded::named("migrate-raft").unwrap().text;
         let own = own.replace("- back-up: {}", &format!("- back-up: {{}}\n      {pause}"));
         assert_eq!(offer(&own, fast), None);
@@ -203,7 +205,7 @@ mod tests {
             .unwrap()
             .with_voters(1)
             .unwrap();
-        let fast = replace_runbook(&single, "migrate-raft-fast").unwrap();
+        let fast = replace_runbook(&single, "migrate-by-restore").unwrap();
         let inputs = [
             ("keys-file", "/my keys"),
             ("repo", "/git"),
@@ -216,7 +218,7 @@ mod tests {
         );
         assert_eq!(
             trial_command("check", &fast, &inputs),
-            "migrate-raft --runbook migrate-raft-fast --voters 1 --repo /git --keys-file \
+            "migrate-raft --runbook migrate-by-restore --voters 1 --repo /git --keys-file \
              '/my keys' --force-conflicts --dry-run"
         );
     }

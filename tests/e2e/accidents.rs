@@ -139,7 +139,7 @@ pub fn full_drawn_accidents_end_with_three_voters_and_every_write() -> Figures {
         state = (state * 1_103_515_245 + 12_345) % (1 << 31);
         (state >> 16) % end
     };
-    run(&release, &["migrate-raft", "--runbook=migrate-raft-direct"]);
+    run(&release, &["migrate-raft"]);
     let (client, mut happened) = (Client::start(&release), 0);
     while happened < count {
         let (first, at, mut paused) = (draw(ACCIDENTS.len()), draw(3), Vec::new());

@@ -529,7 +529,7 @@ pub fn full_argo_cd_serves_the_address_in_git_and_repair_cures_an_empty_service(
 pub fn full_argo_cd_keeps_the_address_in_git_if_the_run_cannot_add_a_service() -> Figures {
     let platform = Platform::create("argo-cd-address");
     let release = &platform.install_defaults();
-    let migrate = ["migrate-raft", "--runbook=migrate-raft-direct"];
+    let migrate = ["migrate-raft"];
     platform.run(release, &migrate, |_| {});
     assert_eq!(list_endpoints(release, "openbao-active").len(), 1);
     platform.run(release, &["rollback", "--lose-writes"], |_| {});
@@ -580,11 +580,7 @@ pub fn full_argo_cd_returns_to_file_storage_with_later_values_and_each_address()
     platform.create_parent(&format!("{child}-parent"), &application.to_string());
     let release = &platform.await_release(child);
     let land = || platform.land_with_sync(release);
-    platform.run(
-        release,
-        &["migrate-raft", "--runbook=migrate-raft-direct"],
-        |_| {},
-    );
+    platform.run(release, &["migrate-raft"], |_| {});
     platform.merge();
     land();
     for script in LATER_VALUES {
@@ -808,7 +804,7 @@ pub fn full_argo_cd_application_of_another_cluster_is_left_alone() -> Figures {
 pub fn full_argo_cd_cannot_sync_the_old_values() -> Figures {
     let platform = Platform::create("argo-cd-guard");
     let release = &platform.install_defaults();
-    crate::rolling::run(release, &["migrate-raft", "--runbook=migrate-raft-direct"]);
+    crate::rolling::run(release, &["migrate-raft"]);
     let (pods, client) = (list_pods(release), Client::start(release));
     sync(&platform.namespace);
     wait_for("the refusal", || {

@@ -154,12 +154,7 @@ pub fn full_transit_source_is_rolled_back_then_killed_in_each_step() -> Figures 
 pub fn full_broken_seal_is_refused_and_its_stopped_server_rescued_scaled_and_restored() -> Figures {
     let release = Release::install("seal-rescued", STATIC);
     let run = |words: &[&str]| release.run(&release.with_consent(words));
-    run(&[
-        "migrate-raft",
-        "--runbook=migrate-raft-direct",
-        "--until=test-keys",
-    ])
-    .expect(0);
+    run(&["migrate-raft", "--until=record-keys"]).expect(0);
     set_credential(&release.namespace, &CANARY.replace('Y', "Z"));
     let refused = run(&RESUME).expect(1);
     assert!(

@@ -100,7 +100,7 @@ pub fn full_backup_by_velero_is_awaited() -> Figures {
     let location = json!({"apiVersion": "velero.io/v1", "kind": "BackupStorageLocation", "metadata": {"name": "default"},
         "spec": {"provider": "aws", "objectStorage": {"bucket": "backups"}}, "status": {"phase": "Available"}});
     cluster().apply(&release.namespace, &location.to_string());
-    let until = [&MIGRATE[..], &["--until", "test-keys"]].concat();
+    let until = [&MIGRATE[..], &["--until", "record-keys"]].concat();
     let complete = |status: serde_json::Value| {
         let mut name = String::new();
         wait_for("the backup", || {
@@ -114,7 +114,7 @@ pub fn full_backup_by_velero_is_awaited() -> Figures {
         scope.spawn(|| complete(json!({"phase": "Completed"})));
         let refused = release.run(&release.with_consent(&until)).expect(1);
         complete(json!({"csiVolumeSnapshotsAttempted": 1, "csiVolumeSnapshotsCompleted": 1}));
-        let resume = [&RESUME[..], &["--until", "test-keys"]].concat();
+        let resume = [&RESUME[..], &["--until", "record-keys"]].concat();
         (
             refused,
             release.run(&release.with_consent(&resume)).expect(0),

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::{cluster, expect_success, wait_for};
 use crate::figures::Figures;
-use crate::migration::FAST;
+use crate::migration::MIGRATE;
 use crate::release::{Kind, PLAIN, Release};
 
 pub const CRON_JOB: &str = "cronjob/openbao-raft-backup";
@@ -105,7 +105,7 @@ pub fn full_schedule_with_tls_survives_kills_and_a_new_leader_and_goes_to_git() 
         ..PLAIN
     };
     let release = Release::install("backup", kind);
-    let migrated = release.run(&release.with_consent(&FAST)).expect(0);
+    let migrated = release.run(&release.with_consent(&MIGRATE)).expect(0);
     assert!(
         migrated
             .summary()

@@ -12,7 +12,8 @@ use crate::operator::{in_action, in_step, program};
 use crate::release::{Kind, PLAIN, Release};
 use crate::rollback::expect_rolled_back;
 
-pub const DIRECT: [&str; 3] = ["migrate-raft", "--runbook", "migrate-raft-direct"];
+/// The baseline of the benchmark knows the default by this name.
+pub const DIRECT: [&str; 2] = ["migrate-raft", "--runbook=migrate-raft-direct"];
 
 const WHOLE: &str = "whole command";
 
@@ -116,26 +117,27 @@ pub fn kill_everywhere(release: &Release, mut command: &[&str]) -> Figures {
     expect_rolled_back(release);
 
     for step in [
-        "backup",
-        "test-keys",
-        "switch",
-        "migrate",
+        "snapshot",
+        "record-keys",
+        "apply",
+        "init",
         "join",
         "unseal",
+        "restore",
         "verify",
-        "finish",
+        "land",
     ] {
         let killed = release.run_and_kill(
             &release.with_consent(command),
             in_step(step, Duration::ZERO),
         );
-        if step == "finish" && killed.code == 0 {
+        if step == "land" && killed.code == 0 {
             // It ended before the kill.
             client.end();
             return verify_migration(release, &killed);
         }
         assert_eq!(killed.code, -1, "{step}: {}", killed.text);
-        if step == "migrate" {
+        if step == "init" {
             release.kubectl(&["delete", "pod", &release.member(0)]);
             wait_for("an empty server", || {
                 release.health_status(&release.member(0)) == Some(501)

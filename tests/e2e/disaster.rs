@@ -113,7 +113,7 @@ fn overwrite_and_roll_back(release: &mut Release, file: &str) {
 
 pub fn full_new_shares_and_the_scheduled_file_bring_all_voters_back() -> Figures {
     let mut release = Release::install("disaster", SMALL);
-    run(&release, &["migrate-raft", "--runbook=migrate-raft-direct"]);
+    run(&release, &["migrate-raft"]);
     let file = lose_and_restore(&mut release);
     overwrite_and_roll_back(&mut release, &file);
     Figures::default()
@@ -121,7 +121,7 @@ pub fn full_new_shares_and_the_scheduled_file_bring_all_voters_back() -> Figures
 
 pub fn full_transit_and_the_scheduled_file_bring_all_voters_back() -> Figures {
     let mut release = Release::install("disaster-transit", SMALL);
-    run(&release, &["migrate-raft", "--runbook=migrate-raft-direct"]);
+    run(&release, &["migrate-raft"]);
     start_seal(
         &release.namespace,
         Kind {

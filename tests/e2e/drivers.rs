@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::{cluster, expect_success};
 use crate::figures::Figures;
-use crate::migration::{FAST, MIGRATE, RESUME, random_delay, verify_run};
+use crate::migration::{BY_RESTORE, MIGRATE, RESUME, random_delay, verify_run};
 use crate::operator::in_action;
 use crate::release::{Kind, PLAIN, Release};
 use crate::rollback::expect_rolled_back;
@@ -74,7 +74,7 @@ pub fn full_release_managed_by_kubectl() -> Figures {
     assert_eq!(objects(&release), before);
 
     // `baoctl` owns the fields by now. This runbook changes the release twice.
-    let output = release.run(&release.with_consent(&FAST));
+    let output = release.run(&release.with_consent(&MIGRATE));
     verify_run(&release, output)
 }
 
@@ -248,7 +248,7 @@ pub fn full_release_changed_by_hand() -> Figures {
         },
     );
     let revision = Cell::new(None);
-    let killed = release.run_and_kill(&release.with_consent(&MIGRATE), |event| {
+    let killed = release.run_and_kill(&release.with_consent(&BY_RESTORE), |event| {
         if asks(event) {
             revision.set(Some(upgrade(&release, 3)));
         }

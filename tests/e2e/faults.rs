@@ -9,7 +9,7 @@ use serde_json::json;
 
 use crate::cluster::{cluster, wait_for};
 use crate::figures::Figures;
-use crate::migration::{MIGRATE, RESUME, verify_run};
+use crate::migration::{BY_RESTORE, RESUME, verify_run};
 use crate::operator::{CommandOutput, in_action, in_step};
 use crate::release::{PLAIN, Release};
 use crate::rollback::expect_rolled_back;
@@ -18,7 +18,7 @@ use crate::rollback::expect_rolled_back;
 fn migrate_during(release: &Release, fault: impl FnOnce() + Send) -> Figures {
     let output = std::thread::scope(|scope| {
         let fault = scope.spawn(fault);
-        let mut output = release.run_without_rollback(&MIGRATE);
+        let mut output = release.run_without_rollback(&BY_RESTORE);
         let (mut resumes, mut after_fault) = (0, 0);
         while output.code != 0 && after_fault < 2 && resumes < 20 {
             resumes += 1;
@@ -77,7 +77,7 @@ pub fn full_run_finishes_after_a_minute_without_apiserver() -> Figures {
             await_intent(&release, "init");
             cluster().fault(&["apiserver", "restart", "--away", "60"]);
         });
-        release.run(&release.with_consent(&MIGRATE))
+        release.run(&release.with_consent(&BY_RESTORE))
     });
     verify_run(&release, output)
 }
@@ -127,7 +127,7 @@ pub fn full_run_survives_a_stopped_kubelet() -> Figures {
 /// A follower's node dies after the switch. The rollback does not need it.
 pub fn full_rollback_with_a_dead_node() -> Figures {
     let release = Release::install("dead-node", PLAIN);
-    let until_init = [&MIGRATE[..], &["--until", "init"]].concat();
+    let until_init = [&BY_RESTORE[..], &["--until", "init"]].concat();
     release.run(&release.with_consent(&until_init)).expect(9);
     let path = "jsonpath={.spec.nodeName}";
     let node = release.kubectl(&["get", "pod", &release.member(2), "-o", path]);
@@ -145,7 +145,7 @@ pub fn full_run_finishes_without_its_terminal() -> Figures {
     let release = Release::install("no-terminal", PLAIN);
     let terminal = native_pty_system().openpty(PtySize::default()).unwrap();
     let consent = ["--yes", "--confirm-outage", &release.namespace];
-    let command = release.command(&[&MIGRATE[..], &consent].concat(), &release.work());
+    let command = release.command(&[&BY_RESTORE[..], &consent].concat(), &release.work());
     let arguments = std::iter::once(command.get_program()).chain(command.get_args());
     let mut builder = CommandBuilder::from_argv(arguments.map(OsStr::to_owned).collect());
     for (name, value) in command.get_envs() {
@@ -172,7 +172,7 @@ pub fn full_process_that_slept_changes_nothing() -> Figures {
     let release = Release::install("slept", PLAIN);
     let other = release.directory.path().join("other");
     std::thread::scope(|scope| {
-        let first = scope.spawn(|| release.run(&release.with_consent(&MIGRATE)));
+        let first = scope.spawn(|| release.run(&release.with_consent(&BY_RESTORE)));
         await_intent(&release, "init");
         assert!(signal(&release, "-STOP"));
         let back = release.with_consent(&["rollback", "--from-cluster"]);
@@ -195,7 +195,7 @@ pub fn full_follower_that_took_a_key_written_back_is_replaced() -> Figures {
         let data = json!({"data": {field: key}}).to_string();
         release.kubectl(&["patch", "secret", secret, "-p", &data]);
     };
-    let mut until_init = MIGRATE.to_vec();
+    let mut until_init = BY_RESTORE.to_vec();
     until_init.extend(["--until", "init"]);
     release.run(&release.with_consent(&until_init)).expect(9);
     set(&key);
@@ -219,13 +219,13 @@ pub fn migrate_beside_second_operator(release: &Release) -> Figures {
     std::thread::scope(|scope| {
         let first = scope.spawn(|| {
             release.run_and_kill(
-                &release.with_consent(&MIGRATE),
-                in_step("switch", Duration::from_secs(3)),
+                &release.with_consent(&BY_RESTORE),
+                in_step("apply", Duration::from_secs(3)),
             )
         });
         await_intent(release, "back-up");
         let second = release
-            .run_in(&release.with_consent(&MIGRATE), &other)
+            .run_in(&release.with_consent(&BY_RESTORE), &other)
             .expect(6);
         assert!(
             second.text.contains("pid"),
@@ -251,7 +251,7 @@ pub fn migrate_beside_second_operator(release: &Release) -> Figures {
     // Rollback needs the journal of a finished run: the next run does not replace it.
     let third = release.directory.path().join("third");
     let refused = release
-        .run_in(&release.with_consent(&MIGRATE), &third)
+        .run_in(&release.with_consent(&BY_RESTORE), &third)
         .expect(5);
     let words = "another machine or work directory has already migrated";
     assert!(refused.text.contains(words), "{}", refused.text);

@@ -659,7 +659,7 @@ pub fn full_flux_cannot_deploy_the_old_values() -> Figures {
         platform.get("networkpolicy/deny-egress").is_object()
     });
     let repository = format!("--repo={}", platform.root().display());
-    let migrate = ["migrate-raft", "--runbook=migrate-raft-direct", &repository];
+    let migrate = ["migrate-raft", "--runbook=migrate-raft", &repository];
     crate::rolling::run(release, &migrate);
     platform.merge();
     platform.publish();

@@ -10,7 +10,7 @@ use crate::rolling::run;
 
 pub const OTHER_STORAGE: &str = "would configure another storage";
 const POLICY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/guard.yaml");
-const DIRECT: [&str; 2] = ["migrate-raft", "--runbook=migrate-raft-direct"];
+const MIGRATE: [&str; 1] = ["migrate-raft"];
 
 /// Does what an administrator does for an operator who may not make the policy.
 pub fn apply_policy() {
@@ -146,7 +146,7 @@ fn expect_harmful_guard_found_and_cured(release: &Release) {
 
 pub fn old_values_fail_and_the_saved_ones_deploy() -> Figures {
     let (release, helm) = (Release::install("guard", PLAIN), &cluster().helm);
-    let asked = release.run(&[&DIRECT[..], &["--yes"]].concat()).expect(3);
+    let asked = release.run(&[&MIGRATE[..], &["--yes"]].concat()).expect(3);
     assert!(
         asked.text.contains("then refuses the old values"),
         "{}",
@@ -215,7 +215,7 @@ pub fn old_values_fail_and_the_saved_ones_deploy() -> Figures {
 pub fn full_run_makes_the_policy_or_names_who_can() -> Figures {
     let (release, helm) = (Release::install("guard-rights", PLAIN), &cluster().helm);
     cluster().kubectl(&["delete", "-f", POLICY]);
-    let single = [&DIRECT[..], &["--voters=1"]].concat();
+    let single = [&MIGRATE[..], &["--voters=1"]].concat();
     let moved = release.run(&release.with_consent(&single)).expect(0);
     let tasks = moved.summary()["leftovers"].to_string();
     assert!(tasks.contains("baoctl docs guard-policy"), "{tasks}");

@@ -43,7 +43,7 @@ helmfile sync",
     };
     let before = find("cluster-owner");
     release
-        .run(&release.with_consent(&["migrate-raft", "--runbook=migrate-raft-direct"]))
+        .run(&release.with_consent(&["migrate-raft"]))
         .expect(0);
     let after = find("raft-owner");
     for found in [&before, &after] {

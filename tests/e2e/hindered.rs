@@ -93,7 +93,7 @@ pub fn full_blocked_ports_missing_nodes_and_a_dead_ingress_are_named() -> Figure
         expect_refusal(&release, &RESUME, words);
     }
 
-    let prepare = release.with_consent(&["resume", "--until", "test-keys"]);
+    let prepare = release.with_consent(&["resume", "--until", "record-keys"]);
     release.run(&prepare).expect(0);
     let texts = [
         "openbao-1 would not start during the outage",

@@ -17,7 +17,7 @@ use crate::release::{Kind, PLAIN, Release};
 use crate::rollback::expect_rolled_back;
 use crate::rolling::{STATIC, run};
 
-const DIRECT: [&str; 2] = ["migrate-raft", "--runbook=migrate-raft-direct"];
+const MIGRATE: [&str; 1] = ["migrate-raft"];
 const KEEP: [&str; 2] = ["rollback", "--keep-writes"];
 
 fn call(release: &Release) -> impl Fn(&str, Option<Value>) -> Option<Value> {
@@ -40,7 +40,7 @@ fn call(release: &Release) -> impl Fn(&str, Option<Value>) -> Option<Value> {
 /// Migrates, writes, lets `roll_back` act beside a client, and migrates again.
 fn return_and_migrate(release: &Release, storage: &str, roll_back: impl FnOnce()) -> Figures {
     let mut writes = LaterWrites::prepare(&call(release), &NAMESPACES);
-    run(release, &DIRECT);
+    run(release, &MIGRATE);
     writes.write(&call(release));
     let client = Client::start(release);
     roll_back();
@@ -60,7 +60,7 @@ fn return_and_migrate(release: &Release, storage: &str, roll_back: impl FnOnce()
         "/openbao/data",
     ]);
     assert!(!left.contains("raft") && !left.contains("baoctl"), "{left}");
-    run(release, &DIRECT);
+    run(release, &MIGRATE);
     release.verify();
     writes.assert_kept(&call(release), "raft");
     Figures {

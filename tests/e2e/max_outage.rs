@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::cluster::cluster;
 use crate::figures::Figures;
-use crate::migration::FAST;
+use crate::migration::{BY_RESTORE, MIGRATE};
 use crate::release::{PLAIN, Release};
 use crate::rollback::expect_rolled_back;
 
@@ -15,7 +15,7 @@ const BUDGET: &str = "45s";
 
 pub fn full_custom_runbook_rolls_back_after_max_outage() -> Figures {
     let release = Release::install("budget", PLAIN);
-    let test_keys = [&FAST[..], &["--until", "test-keys"]].concat();
+    let test_keys = [&BY_RESTORE[..], &["--until", "record-keys"]].concat();
     release.run(&release.with_consent(&test_keys)).expect(0);
     let output = release.run(&["watch", "--json", "--max-outage", BUDGET]);
     let output = output.expect(0);
@@ -26,13 +26,13 @@ pub fn full_custom_runbook_rolls_back_after_max_outage() -> Figures {
     assert_eq!(seen["drift"], Value::Null);
     release.run(&release.with_consent(&["rollback"])).expect(0);
 
-    let fast = include_str!("../../runbooks/migrate-raft-fast.yaml");
-    let before = "\n  - id: restore\n";
+    let default = include_str!("../../runbooks/migrate-raft.yaml");
+    let before = "\n  - id: init\n";
     let wait = "\n  - id: wait\n    title: Wait for a program of one's own\n    rollback: nothing to undo\n    actions:\n      \
                 - command: {title: wait, run: [sleep, \"90\"], impact: change, timeout: 120}\n";
-    assert_eq!(fast.matches(before).count(), 1);
+    assert_eq!(default.matches(before).count(), 1);
     let book = release.directory.path().join("own.yaml");
-    std::fs::write(&book, fast.replace(before, &format!("{wait}{before}"))).unwrap();
+    std::fs::write(&book, default.replace(before, &format!("{wait}{before}"))).unwrap();
     let own = ["migrate-raft", "--runbook", book.to_str().unwrap()];
     let own = [&own[..], &["--max-outage", BUDGET]].concat();
     let began = std::time::Instant::now();
@@ -55,7 +55,7 @@ pub fn full_custom_runbook_rolls_back_after_max_outage() -> Figures {
 /// The service account loses its token after the trial, so that each server on Raft exits.
 pub fn full_server_that_keeps_exiting_is_rolled_back_at_once() -> Figures {
     let release = Release::install("exits", PLAIN);
-    let command = [&FAST[..], &["--voters", "1", "--max-outage", "1h"]].concat();
+    let command = [&MIGRATE[..], &["--voters", "1", "--max-outage", "1h"]].concat();
     let output = release.run_with_listener(&release.with_consent(&command), |event| {
         if event["event"] == "action-started" && event["action"] == "suspend-automation" {
             let patch = r#"{"automountServiceAccountToken": false}"#;

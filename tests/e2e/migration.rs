@@ -8,7 +8,7 @@ use crate::release::Release;
 
 pub const MIGRATE: [&str; 1] = ["migrate-raft"];
 pub const RESUME: [&str; 1] = ["resume"];
-pub const FAST: [&str; 3] = ["migrate-raft", "--runbook", "migrate-raft-fast"];
+pub const BY_RESTORE: [&str; 2] = ["migrate-raft", "--runbook=migrate-by-restore"];
 pub const OFFLINE: [&str; 3] = ["migrate-raft", "--runbook", "operator-migrate"];
 
 /// Returns a random delay, so that many moments are tested over time.

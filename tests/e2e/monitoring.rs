@@ -26,12 +26,7 @@ pub fn full_each_member_is_scraped_and_alerts_follow_its_state() -> Figures {
     let run = |words: &[&str]| release.run(&release.with_consent(words)).expect(0).text;
     let before = await_targets(release, 1);
 
-    let said = run(&[
-        "migrate-raft",
-        "--runbook=migrate-raft-direct",
-        "--voters=1",
-        "--standby-reads",
-    ]);
+    let said = run(&["migrate-raft", "--voters=1", "--standby-reads"]);
     assert!(said.contains("the job openbao-internal"), "{said}");
     let rule = get(release, "prometheusrule/openbao");
     assert_eq!(rule["metadata"]["labels"]["release"], "metrics");

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::wait_for;
 use crate::figures::Figures;
-use crate::migration::{FAST, RESUME};
+use crate::migration::{MIGRATE, RESUME};
 use crate::operator::in_action;
 use crate::release::{PLAIN, Release};
 
@@ -77,27 +77,17 @@ pub fn verify(release: &Release, namespaces: &[Namespace]) {
             assert_eq!(api.get(&format!("{path}secret/app")).0, 200);
         }
     }
-    let raw = release.api(&release.member(0)).get("sys/raw/core/mounts").0;
-    assert_eq!(raw, 404, "the raw endpoint is off again");
 }
 
-/// Returns the listener in the configuration of the release.
-fn addresses(release: &Release) -> String {
-    let maps = release.kubectl(&["get", "configmaps", "-o", "jsonpath={.items[*].data}"]);
-    assert!(!maps.contains("127.0.0.1"), "{maps}");
-    maps
-}
-
-/// Kills the run twice while it moves the namespaces, and restarts every voter twice afterwards.
+/// Kills the run twice, and restarts every voter twice afterwards.
 pub fn full_child_namespaces_survive_the_migration() -> Figures {
     let release = Release::install("namespaces", PLAIN);
     let namespaces = seed(&release);
-    let listens = addresses(&release).matches("[::]:8200").count();
-    let mut command = &FAST[..];
-    for after in [Duration::from_millis(700), Duration::from_secs(4)] {
+    let mut command = &MIGRATE[..];
+    for action in ["write-store", "join"] {
         let output = release.run_and_kill(
             &release.with_consent(command),
-            in_action("move-namespaces", after),
+            in_action(action, Duration::from_millis(300)),
         );
         assert_eq!(output.code, -1, "{}", output.text);
         command = &RESUME;
@@ -107,7 +97,6 @@ pub fn full_child_namespaces_survive_the_migration() -> Figures {
     release.verify();
     release.expect_helm_agrees();
     verify(&release, &namespaces);
-    assert_eq!(addresses(&release).matches("[::]:8200").count(), listens);
     for _ in 0..2 {
         release.expect_hook_unseals();
         wait_for("one leader", || {

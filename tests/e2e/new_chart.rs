@@ -150,7 +150,7 @@ pub fn full_secrets_come_back_after_a_job_has_initialised_the_store_of_chart_0_3
         "not the key of the old data",
     );
 
-    let first = [&OFFLINE[..], &[&old, "--until=migrate"]].concat();
+    let first = [&OFFLINE[..], &[&old, "--until=init"]].concat();
     release.run(&release.with_consent(&first)).expect(0);
     assert_eq!(release.api("openbao-0").get("secret/app/1").0, 200);
     let said = release
@@ -191,7 +191,7 @@ pub fn full_secrets_come_back_after_a_job_has_initialised_the_store_of_chart_0_3
 pub fn full_moved_release_that_gets_the_defaults_of_chart_0_30_is_repaired() -> Figures {
     let release = Release::install("chart-030-moved", DEFAULTS);
     release
-        .run(&release.with_consent(&["migrate-raft", "--runbook=migrate-raft-direct"]))
+        .run(&release.with_consent(&["migrate-raft"]))
         .expect(0);
     crate::guard::lift(&release);
     update(&release);

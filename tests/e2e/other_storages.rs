@@ -42,7 +42,7 @@ pub fn full_two_servers_on_postgresql_move_and_roll_back() -> Figures {
         "password authentication failed",
     );
 
-    run(&release, &[&migrate[..], &["--until=test-keys"]].concat()).expect(0);
+    run(&release, &[&migrate[..], &["--until=record-keys"]].concat()).expect(0);
     database.query(include_str!("../cluster/noise.sql"));
     let text = run(&release, &["resume", "--no-rollback"]).text;
     assert!(text.contains("two copies of the storage differ"), "{text}");

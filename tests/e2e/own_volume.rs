@@ -70,7 +70,7 @@ pub fn deployment_moves_to_the_release_beside_it() -> Figures {
     wait_for("the pod of the Deployment", || !pods().is_empty());
     let release = Release::fill(namespace.clone(), &pods(), kind);
     let migrate = release.with_consent(&["migrate-vault", "--vault=secrets", "--take-services"]);
-    let killed = release.run_and_kill(&migrate, in_action("init", Duration::ZERO));
+    let killed = release.run_and_kill(&migrate, in_action("write-store", Duration::ZERO));
     assert_eq!((killed.code, pods().as_str()), (-1, ""), "{}", killed.text);
     release.run(&release.with_consent(&["rollback"])).expect(0);
     assert_eq!(storage_of(&release, &pods()), "file");

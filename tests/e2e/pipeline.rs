@@ -22,7 +22,7 @@ pub fn full_jobs_without_a_common_directory_finish_a_cutover_and_an_upgrade_with
         "migrate-raft",
         "--runbook",
         &own.file(),
-        "--until=test-keys",
+        "--until=record-keys",
     ];
     let prepared = run(&prepare, &evening).expect(0);
     assert!(

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use crate::figures::Figures;
 use crate::release::{Kind, PLAIN, Release};
 
-const MIGRATE: [&str; 2] = ["migrate-raft", "--runbook=migrate-raft-direct"];
+const MIGRATE: [&str; 1] = ["migrate-raft"];
 const PROGRAM: &str = "/openbao/plugins/own";
 
 /// Writes a program that can be registered, and returns its digest.

@@ -48,14 +48,7 @@ pub fn full_released_schedule_runs_and_is_replaced() -> Figures {
 
 fn replace_schedule(case: &str, version: &str) {
     let release = Release::install(case, PLAIN);
-    run(
-        &release,
-        &[
-            "migrate-raft",
-            "--runbook=migrate-raft-direct",
-            "--voters=1",
-        ],
-    );
+    run(&release, &["migrate-raft", "--voters=1"]);
     apply_schedule(&release, version);
     await_next(&release);
     let replace = "backup --schedule yearly --keep 1";

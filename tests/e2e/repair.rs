@@ -101,7 +101,7 @@ fn verify(release: &Release) {
 
 pub fn damaged_store_and_two_lost_disks_are_repaired() -> Figures {
     let release = Release::install("repair", PLAIN);
-    run(&release, &["migrate-raft", "--runbook=migrate-raft-direct"]);
+    run(&release, &["migrate-raft"]);
     verify(&release);
     let client = Client::start(&release);
     damage_store(&release, &release.member(0));
@@ -120,7 +120,7 @@ pub fn damaged_store_and_two_lost_disks_are_repaired() -> Figures {
 /// A scheduled snapshot may have writes that the last store lacks.
 pub fn full_repair_needs_the_scheduled_snapshots_or_a_flag() -> Figures {
     let release = Release::install("repair-unfetched", PLAIN);
-    run(&release, &["migrate-raft", "--runbook=migrate-raft-direct"]);
+    run(&release, &["migrate-raft"]);
     backup::schedule(&release);
     backup::await_next(&release);
     // No node admits a pod of the job with this setting, nor the one that reads its volume.
@@ -154,7 +154,7 @@ pub fn apply_old_values(release: &Release) {
 
 pub fn full_old_values_are_named_and_repaired_also_after_a_restart() -> Figures {
     let release = Release::install("repair-old-values", PLAIN);
-    run(&release, &["migrate-raft", "--runbook=migrate-raft-direct"]);
+    run(&release, &["migrate-raft"]);
     for (restarts, loses_volume) in [(false, false), (true, false), (true, true)] {
         apply_old_values(&release);
         if loses_volume {
@@ -250,7 +250,7 @@ pub fn full_old_replicas_seal_and_tag_are_named_and_repaired() -> Figures {
 /// Two volumes are lost. Then a Job initialises the first member, and overwrites the unseal Secret.
 pub fn full_second_cluster_of_a_job_is_given_up_for_the_last_real_store() -> Figures {
     let release = Release::install("repair-second-cluster", PLAIN);
-    run(&release, &["migrate-raft", "--runbook=migrate-raft-direct"]);
+    run(&release, &["migrate-raft"]);
     let (members, secret) = (release.members(), "secret/openbao-unseal");
     let old: Value = release
         .kubectl(&["get", secret, "-o=jsonpath={.data}"])

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::cluster::{cluster, expect_success, wait_for};
 use crate::figures::Figures;
-use crate::migration::{FAST, MIGRATE, RESUME};
+use crate::migration::{BY_RESTORE, MIGRATE, RESUME};
 use crate::namespaces;
 use crate::operator::in_action;
 use crate::release::{PLAIN, Release};
@@ -96,7 +96,7 @@ pub fn full_data_that_needs_2_6_is_rescued_with_that_version() -> Figures {
     let image = || release.kubectl(&["get", "statefulset", release.kind.fullname, "-o", path]);
     let before = image();
 
-    let until = [&FAST[..], &["--until", "init"]].concat();
+    let until = [&BY_RESTORE[..], &["--until", "init"]].concat();
     let output = release.run(&release.with_consent(&until)).expect(0);
     let warning = "the run changes the release to OpenBao 2.6.2";
     assert!(output.text.contains(warning), "{}", output.text);
@@ -105,7 +105,7 @@ pub fn full_data_that_needs_2_6_is_rescued_with_that_version() -> Figures {
     assert_eq!(image(), before);
 
     let at = in_action("copy-sealed-data", Duration::ZERO);
-    let killed = release.run_and_kill(&release.with_consent(&FAST), at);
+    let killed = release.run_and_kill(&release.with_consent(&BY_RESTORE), at);
     assert_eq!(killed.code, -1, "{}", killed.text);
     leave_pending_upgrade(&release);
     let output = release.run(&release.with_consent(&RESUME)).expect(0);
@@ -130,7 +130,7 @@ pub fn full_server_scaled_to_zero_is_rescued() -> Figures {
         release.kubectl(&["wait", "--for=delete", "pod", &first, "--timeout=90s"]);
     };
     scale_away();
-    let until = [&FAST[..], &["--until", "init"]].concat();
+    let until = [&BY_RESTORE[..], &["--until", "init"]].concat();
     release.run(&release.with_consent(&until)).expect(0);
     release.run(&release.with_consent(&["rollback"])).expect(0);
     wait_for("the old server to serve again", || {
@@ -138,7 +138,7 @@ pub fn full_server_scaled_to_zero_is_rescued() -> Figures {
     });
     release.expect_unchanged_source();
     scale_away();
-    let output = release.run(&release.with_consent(&FAST)).expect(0);
+    let output = release.run(&release.with_consent(&BY_RESTORE)).expect(0);
     restored(&release, &output);
     Figures::default()
 }
@@ -151,7 +151,7 @@ pub fn full_release_on_raft_without_its_data_is_rescued() -> Figures {
 pub fn full_release_on_raft_and_2_7_gets_back_data_that_needs_2_6() -> Figures {
     let release = Release::install("left-behind-newer", PLAIN);
     let verify = add_data_for_2_6(&release);
-    rescue_left_behind(&release, "2.7.2", &FAST);
+    rescue_left_behind(&release, "2.7.2", &BY_RESTORE);
     verify();
     Figures::default()
 }

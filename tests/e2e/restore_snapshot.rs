@@ -6,14 +6,14 @@ use serde_json::json;
 
 use crate::cluster::{cluster, wait_for};
 use crate::figures::Figures;
-use crate::migration::{FAST, RESUME};
+use crate::migration::{MIGRATE, RESUME};
 use crate::operator::{CommandOutput, in_action};
 use crate::release::{PLAIN, Release};
 
 /// Restores the snapshot on Raft by each route, with a kill and a rollback. Then resumes each on file storage.
 pub fn full_snapshot_restores_a_lost_cluster() -> Figures {
     let release = Release::install("lost", PLAIN);
-    release.run(&release.with_consent(&FAST)).expect(0);
+    release.run(&release.with_consent(&MIGRATE)).expect(0);
     let nightly = release.directory.path().join("nightly.snap");
     let saved = release
         .api(&release.member(0))

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::client::Client;
 use crate::cluster::{cluster, expect_success, wait_for};
 use crate::figures::Figures;
-use crate::migration::{FAST, MIGRATE, OFFLINE, RESUME, migrate, verify_migration};
+use crate::migration::{BY_RESTORE, MIGRATE, OFFLINE, RESUME, migrate, verify_migration};
 use crate::operator::{in_action, in_step};
 use crate::release::{Kind, PLAIN, Release};
 
@@ -95,7 +95,7 @@ pub fn full_rollback_during_the_restore_with_hook_that_fails_on_empty_key() -> F
     };
     let release = Release::install("rolled-back", kind);
     let killed = release.run_and_kill(
-        &release.with_consent(&MIGRATE),
+        &release.with_consent(&BY_RESTORE),
         in_action("restore", Duration::from_secs(2)),
     );
     assert_eq!(killed.code, -1, "{}", killed.text);
@@ -133,19 +133,18 @@ pub fn full_rollback_after_the_last_step_with_hook_that_runs_once() -> Figures {
 
 /// Rolls back after one voter has served and the followers were started: the release was changed
 /// twice. Then it migrates to the end.
-pub fn full_migrate_raft_fast_from_pebbledb_with_exec_probe_is_rolled_back_from_one_voter()
--> Figures {
+pub fn full_migrate_raft_from_pebbledb_with_exec_probe_is_rolled_back_from_one_voter() -> Figures {
     let kind = Kind {
         overlays: &["pebbledb", "exec-probe"],
         ..PLAIN
     };
     let release = Release::install("rolled-back-from-one", kind);
-    let until = [&FAST[..], &["--until", "join"]].concat();
+    let until = [&MIGRATE[..], &["--until", "join"]].concat();
     release.run(&release.with_consent(&until)).expect(0);
     let lose = ["rollback", "--lose-writes"];
     release.run(&release.with_consent(&lose)).expect(0);
     expect_rolled_back(&release);
-    migrate(&release, &FAST)
+    migrate(&release, &MIGRATE)
 }
 
 /// Migrates, rolls back and migrates again, as a client sees it. The volumes have files of the first
@@ -156,7 +155,7 @@ pub fn full_second_migration_with_hook_that_sleeps() -> Figures {
         ..PLAIN
     };
     let release = Release::install("second", kind);
-    release.run(&release.with_consent(&FAST)).expect(0);
+    release.run(&release.with_consent(&MIGRATE)).expect(0);
     let client = Client::start(&release);
     let lose = ["rollback", "--lose-writes"];
     release.run(&release.with_consent(&lose)).expect(0);
@@ -171,7 +170,7 @@ pub fn full_second_migration_with_hook_that_sleeps() -> Figures {
     expect_rolled_back(&release);
     release.run(&["check"]).expect(0);
     let client = Client::start(&release);
-    let output = release.run(&release.with_consent(&FAST)).expect(0);
+    let output = release.run(&release.with_consent(&MIGRATE)).expect(0);
     let client = client.end();
     Figures {
         client: Some(client),

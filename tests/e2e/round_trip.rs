@@ -197,8 +197,7 @@ impl<'a> Story<'a> {
         );
         self.land();
 
-        self.run(&["migrate-raft", "--runbook=migrate-raft-direct"])
-            .expect_parity();
+        self.run(&["migrate-raft"]).expect_parity();
         release.expect_helm_agrees();
         self.land();
         backup::schedule(release);

@@ -9,21 +9,21 @@ use crate::addresses;
 use crate::client::Client;
 use crate::cluster::{cluster, wait_for};
 use crate::figures::Figures;
-use crate::migration::{FAST, MIGRATE, OFFLINE, RESUME, random_delay, verify_migration};
+use crate::migration::{BY_RESTORE, MIGRATE, OFFLINE, RESUME, random_delay, verify_migration};
 use crate::operator::in_step;
 use crate::release::{Kind, PLAIN, Release};
 use crate::token_client::TokenClient;
 
 const STEPS: [&str; 9] = [
-    "backup",
-    "test-keys",
-    "switch",
+    "snapshot",
+    "record-keys",
+    "apply",
     "init",
     "join",
     "unseal",
     "restore",
     "verify",
-    "finish",
+    "land",
 ];
 
 /// Expects that the checks of these tests fail on a damaged release.
@@ -88,8 +88,8 @@ pub fn dry_run_changes_nothing(release: &Release) {
     }
 }
 
-/// The default route and its rollback, with helm 3.
-pub fn full_migrate_raft_with_path_probe() -> Figures {
+/// The temporary cluster and its rollback, with helm 3.
+pub fn full_migrate_by_restore_with_path_probe() -> Figures {
     let release = Release::install(
         "card-path",
         Kind {
@@ -100,7 +100,7 @@ pub fn full_migrate_raft_with_path_probe() -> Figures {
     expect_that_damage_is_detected(&release);
     let client = Client::start(&release);
     let tokens = TokenClient::start(&release);
-    let output = release.run(&release.with_consent(&MIGRATE)).expect(0);
+    let output = release.run(&release.with_consent(&BY_RESTORE)).expect(0);
     tokens.expect_no_refusal();
     let outage = output.expect_parity();
     let client = client.end();
@@ -120,7 +120,7 @@ pub fn full_migrate_raft_with_path_probe() -> Figures {
 }
 
 /// Migrates and rolls back with helm 4, which has applied the Services on the server.
-pub fn full_migrate_raft_fast_with_path_probe_matches_helm() -> Figures {
+pub fn full_migrate_raft_with_path_probe_matches_helm() -> Figures {
     let release = Release::install(
         "fast-path",
         Kind {
@@ -131,7 +131,7 @@ pub fn full_migrate_raft_fast_with_path_probe_matches_helm() -> Figures {
     );
     let client = Client::start(&release);
     let tokens = TokenClient::start(&release);
-    let output = release.run(&release.with_consent(&FAST)).expect(0);
+    let output = release.run(&release.with_consent(&MIGRATE)).expect(0);
     tokens.expect_no_refusal();
     let outage = output.expect_parity();
     let routed = output.finished("route-to-first");
@@ -150,11 +150,11 @@ pub fn full_migrate_raft_fast_with_path_probe_matches_helm() -> Figures {
 pub fn full_resume_after_kill_in_each_step() -> Figures {
     let release = Release::install("killed", PLAIN);
     let tokens = TokenClient::start(&release);
-    let mut command = &MIGRATE[..];
+    let mut command = &BY_RESTORE[..];
     for step in STEPS {
         // About the length of the step. A step that ends sooner is killed in the next one.
         let longest = match step {
-            "finish" => Duration::from_millis(5),
+            "land" => Duration::from_millis(5),
             "init" => Duration::from_secs(2),
             "join" => Duration::from_secs(3),
             _ => Duration::from_secs(6),

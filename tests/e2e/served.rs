@@ -65,7 +65,7 @@ pub fn full_audit_volume_and_stale_label_of_the_leader_are_named() -> Figures {
         ..PLAIN
     };
     let release = Release::install("served", kind);
-    let migrate = ["migrate-raft", "--runbook=migrate-raft-direct"];
+    let migrate = ["migrate-raft"];
     let moved = release
         .run_without_right_to_list_clients(&migrate)
         .expect(1);

@@ -8,7 +8,7 @@ use crate::client::Client;
 use crate::cluster::wait_for;
 use crate::faults::migrate_beside_second_operator;
 use crate::figures::Figures;
-use crate::migration::{MIGRATE, verify_migration};
+use crate::migration::{BY_RESTORE, MIGRATE, verify_migration};
 use crate::operator::in_action;
 use crate::release::{Kind, PLAIN, Release};
 
@@ -24,7 +24,7 @@ pub fn full_another_machine_resumes_with_custom_names_and_hook_that_retries_fore
     };
     let release = Release::install("names-of-another-kind", kind);
     let at = in_action("restore", Duration::ZERO);
-    let killed = release.run_and_kill(&release.with_consent(&MIGRATE), at);
+    let killed = release.run_and_kill(&release.with_consent(&BY_RESTORE), at);
     assert_eq!(killed.code, -1, "{}", killed.text);
     std::fs::remove_dir_all(release.work()).unwrap();
     let resume = release.with_consent(&["resume", "--from-cluster"]);
@@ -57,7 +57,7 @@ pub fn full_consistent_reads_keep_a_sealed_member_out_of_the_service() -> Figure
     };
     let release = Release::install("consistent-reads", kind);
     let client = Client::start(&release);
-    let migrate = ["migrate-raft", "--runbook=migrate-raft-direct"];
+    let migrate = ["migrate-raft"];
     let output = release.run(&release.with_consent(&migrate)).expect(0);
     let client = Some(client.end());
     let figures = verify_migration(&release, &output);

@@ -82,8 +82,7 @@ pub fn full_first_migration_of_the_guide_works_as_it_is_printed() -> Figures {
 
     end(type_line(check));
     let mut prepared = type_line(prepare);
-    let at = prepared.choose(0, "Which route?", "migrate-raft ");
-    prepared.reply(at, "[y/N]", "y");
+    prepared.reply(0, "[y/N]", "y");
     end(prepared);
     let mut resumed = type_line(resume);
     let at = resumed.reply(0, "to confirm", namespace);
@@ -123,7 +122,6 @@ pub fn full_answers_alone_move_a_release_and_resume_it() -> Figures {
     let at = first.reply(at, "may not list all namespaces", namespace);
     let at = first.choose(at, RELEASE, &format!("{namespace}/openbao"));
     let at = type_keys(&mut first, at);
-    let at = first.choose(at, "Which route?", "migrate-raft ");
     let flags = format!("--context {context} --namespace {namespace}");
     let at = first.expect(
         at,
@@ -131,11 +129,10 @@ pub fn full_answers_alone_move_a_release_and_resume_it() -> Figures {
     );
     let at = first.reply(at, "[y/N]", "y");
     let at = first.expect(at, "to confirm");
-    first.assert_fits("migrate-raft, live", "for a shorter outage");
-    first.assert_fits("? switch", "to confirm");
+    first.assert_fits("migrate-raft, live", "The outage ends in step");
+    first.assert_fits("? apply", "to confirm");
     first.answer(namespace);
     let at = first.expect(at, "clients are not served");
-    // Before its init, a server does not say how many shares it needs.
     let at = first.expect(at, "5/9 join");
     first.press(CTRL_C);
     first.expect(at, "the run continues while you choose");

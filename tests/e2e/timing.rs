@@ -5,7 +5,6 @@
 use std::time::Instant;
 
 use crate::cluster::{cluster, expect_success};
-use crate::direct::DIRECT;
 use crate::figures::Figures;
 use crate::release::{Kind, PLAIN, Release};
 use crate::repair::lose_followers;
@@ -52,9 +51,9 @@ pub fn full_each_command_is_timed() -> Figures {
     println!("    {entries} entries: baoctl, the script, and their ratio");
 
     observe("check, on file storage", &["check"], status);
-    time("migrate-raft, nine steps", &["migrate-raft"], moved);
+    time("migrate-raft", &["migrate-raft"], moved);
     time("rollback", &["rollback", "--lose-writes"], None);
-    let single = [&DIRECT[..], &["--voters=1"]].concat();
+    let single = ["migrate-raft", "--voters=1"];
     time("migrate-raft, one voter", &single, None);
     time("scale", &["scale", "--voters=3"], None);
     time("cleanup", &["cleanup", "--all", "--grace=0s"], None);

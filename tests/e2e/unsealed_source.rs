@@ -3,9 +3,8 @@
 use serde_json::{Value, json};
 
 use crate::cluster::wait_for;
-use crate::direct::DIRECT;
 use crate::figures::Figures;
-use crate::migration::{RESUME, verify_migration};
+use crate::migration::{MIGRATE, RESUME, verify_migration};
 use crate::release::{PLAIN, Release};
 use crate::rollback::expect_rolled_back;
 
@@ -66,12 +65,12 @@ pub fn full_write_to_a_source_that_others_unsealed_survives() -> Figures {
     let release = Release::install("direct-unsealed", PLAIN);
     let share = release.read_share();
     let source = release.member(0);
-    let direct = include_str!("../../runbooks/migrate-raft-direct.yaml");
+    let direct = include_str!("../../runbooks/migrate-raft.yaml");
     for (restarts, why) in [
         (false, "was unsealed during the run"),
         (true, "changed after it was copied"),
     ] {
-        release.pause_before(direct, "migrate", "replace-source");
+        release.pause_before(direct, "init", "replace-source");
         let written = json!({"why": why});
         release.unseal_source_and_write(&share, &written);
         if restarts {
@@ -85,7 +84,7 @@ pub fn full_write_to_a_source_that_others_unsealed_survives() -> Figures {
         // Without a terminal, the run has rolled back by itself.
         release.expect_write_survived(&written);
     }
-    let output = release.run(&release.with_consent(&DIRECT)).expect(0);
+    let output = release.run(&release.with_consent(&MIGRATE)).expect(0);
     assert_eq!(release.api(&source).get(LATE).0, 200);
     verify_migration(&release, &output)
 }
@@ -94,8 +93,8 @@ pub fn full_write_to_a_source_that_others_unsealed_survives() -> Figures {
 pub fn full_missed_writes_fail_a_run_that_has_ended_and_outlast_its_cleanup() -> Figures {
     let release = Release::install("direct-missed", PLAIN);
     let (share, source) = (release.read_share(), release.member(0));
-    let direct = include_str!("../../runbooks/migrate-raft-direct.yaml");
-    release.pause_before(direct, "migrate", "replace-source");
+    let direct = include_str!("../../runbooks/migrate-raft.yaml");
+    release.pause_before(direct, "init", "replace-source");
     release.unseal_source_and_write(&share, &json!({"on": "the old storage"}));
     release.kubectl(&["delete", "pod", &source]);
     wait_for("a sealed server on Raft", || {
@@ -118,10 +117,10 @@ pub fn full_missed_writes_fail_a_run_that_has_ended_and_outlast_its_cleanup() ->
 pub fn full_unsealed_source_keeps_its_clients_or_the_closed_services_are_named() -> Figures {
     let release = Release::install("nine-unsealed", PLAIN);
     let share = release.read_share();
-    let nine_steps = include_str!("../../runbooks/migrate-raft.yaml");
+    let by_restore = include_str!("../../runbooks/migrate-by-restore.yaml");
     let cut_off = "clients are not served: openbao-0 is active, but the run has closed";
     for (action, is_served) in [("switch-to-raft", true), ("replace-source", false)] {
-        release.pause_before(nine_steps, "switch", action);
+        release.pause_before(by_restore, "apply", action);
         let written = json!({"before": action});
         release.unseal_source_and_write(&share, &written);
         let refused = release

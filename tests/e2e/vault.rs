@@ -66,7 +66,7 @@ fn move_vault(case: &str, members: u32) -> Figures {
     let empty = release.health_status(&release.member(0));
     assert!(matches!(empty, None | Some(501)), "{empty:?}");
 
-    let in_it = in_action("restore", Duration::from_secs(1));
+    let in_it = in_action("write-store", Duration::from_secs(1));
     let killed = release.run_and_kill(&release.with_consent(&MIGRATE), in_it);
     assert_eq!(killed.code, -1, "{}", killed.text);
     let output = release.run(&release.with_consent(&["resume"])).expect(0);

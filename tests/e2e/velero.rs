@@ -132,7 +132,7 @@ pub fn full_real_velero_counts_only_with_the_data_and_restores_the_source() -> F
     let velero = Velero::start();
     allow_backups(&release);
     let run = |command: &[&str]| {
-        release.run(&release.with_consent(&[command, &["--until", "test-keys"]].concat()))
+        release.run(&release.with_consent(&[command, &["--until", "record-keys"]].concat()))
     };
     let expect_refusal = |command: &[&str], texts: &[&str]| {
         let refused = run(command).expect(1);

@@ -15,9 +15,9 @@ use crate::scale::{expect_single, scale_to_three};
 
 /// Moves to one voter by a written store. A second terminal follows the outage.
 fn migrate(release: &Release) -> Option<f64> {
-    let route = ["--runbook=migrate-raft-direct", "--voters=1"];
+    let route = ["--voters=1"];
     release.run(&[&["check"], &route[..]].concat()).expect(0);
-    let prepare = [&["migrate-raft", "--until=test-keys"], &route[..]].concat();
+    let prepare = [&["migrate-raft", "--until=record-keys"], &route[..]].concat();
     run(release, &prepare);
     let watched = release.run(&["watch", "--max-outage=10m"]).expect(0).text;
     assert!(watched.contains("outage"), "{watched}");
@@ -32,7 +32,7 @@ fn migrate(release: &Release) -> Option<f64> {
     let status = release.run(&["status"]).expect(0).text;
     assert!(status.contains("finished"), "{status}");
     let report = release.run(&["report"]).expect(0).text;
-    assert!(report.contains("migrate-raft-direct"), "{report}");
+    assert!(report.contains("migrate-raft"), "{report}");
     outage
 }
 

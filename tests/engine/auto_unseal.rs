@@ -14,7 +14,7 @@ const FIRST: &str = "openbao-0";
 const WRITTEN: &str = "logical/written-meanwhile";
 
 fn with_token() -> Lab {
-    let lab = Lab::new("migrate-raft-direct", (1, 1));
+    let lab = Lab::new("migrate-raft", (1, 1));
     lab.world().auto_seal = true;
     lab
 }
@@ -39,7 +39,7 @@ fn crash_and_restart(then: impl AsyncFn(Lab, Option<StorageKind>) -> Result<(), 
         let points = undisturbed(create, None);
         let at = |text: &str| points.iter().position(|it| it.contains(text)).unwrap();
         run_schedules(
-            at("started: seal-source")..at("step finished: migrate"),
+            at("started: seal-source")..at("step finished: init"),
             &points,
             |point| {
                 in_virtual_time(async {

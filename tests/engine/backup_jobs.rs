@@ -15,7 +15,7 @@ fn fact<F: Fact>(lab: &Lab) -> F {
 
 #[test]
 fn snapshot_of_backup_job_is_verified_after_the_migration() {
-    let lab = Lab::new("migrate-raft", ONE);
+    let lab = Lab::new("migrate-by-restore", ONE);
     in_virtual_time(async {
         assert!(lab.process(&Arc::new(Faults::none())).await.is_finished());
         lab.check();
@@ -39,7 +39,7 @@ fn snapshot_of_backup_job_is_verified_after_the_migration() {
 
 #[test]
 fn failed_backup_job_is_named_and_stops_nothing() {
-    let mut lab = Lab::new("migrate-raft-fast", ONE);
+    let mut lab = Lab::new("migrate-raft", ONE);
     lab.world().job_fails = true;
     in_virtual_time(async {
         assert!(lab.process(&Arc::new(Faults::none())).await.is_finished());

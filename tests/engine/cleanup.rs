@@ -19,7 +19,7 @@ fn is_cleaned_up(ended: &ProcessEnd) -> bool {
 
 /// Ends a run that moved Raft files aside, and prepares its cleanup.
 async fn ended() -> Lab {
-    let mut lab = Lab::new("migrate-raft", ONE);
+    let mut lab = Lab::new("migrate-by-restore", ONE);
     lab.world().mishap = Some(crate::scripted::Mishap::LeaderDies);
     let ended = run_process(&lab).await;
     assert!(ended.is_finished(), "{}", ended.message());

@@ -37,7 +37,7 @@ struct CustomRunbook {
 impl CustomRunbook {
     /// Adds a step `own` with these actions right before the outage.
     fn new(actions: &str) -> Self {
-        Self::before("switch", actions)
+        Self::before("apply", actions)
     }
 
     fn before(next: &str, actions: &str) -> Self {
@@ -246,7 +246,7 @@ fn command_fails_when_its_check_fails_afterwards() {
 #[test]
 fn rollback_runs_undo_of_command() {
     let own = CustomRunbook::command(CHECKED);
-    let mut lab = own.lab().ranged(None, Some("switch"));
+    let mut lab = own.lab().ranged(None, Some("apply"));
     run_process(&lab);
     lab.rollback = Some(RollbackOptions::default());
     let ended = run_process(&lab);
@@ -318,7 +318,7 @@ fn dry_run_runs_no_command() {
 fn invalid_step_range_is_refused() {
     let own = CustomRunbook::command(BARE);
     for (until, words) in [
-        (Some("backup"), "there is nothing to run"),
+        (Some("snapshot"), "there is nothing to run"),
         (None, "before it is not done"),
     ] {
         let lab = own.lab().ranged(Some("own"), until);

@@ -38,50 +38,14 @@ fn crash_everywhere(scenario: Scenario, from: &str, every: usize) {
 }
 
 #[test]
-fn migrate_raft_resumes_after_crash_at_any_point() {
-    crash_everywhere(Scenario::of("migrate-raft", ONE), "", 1);
+fn migrate_by_restore_resumes_after_crash_at_any_point() {
+    crash_everywhere(Scenario::of("migrate-by-restore", ONE), "", 1);
 }
 
 #[test]
-fn migrate_raft_fast_resumes_after_crash_at_any_point() {
-    crash_everywhere(Scenario::of("migrate-raft-fast", ONE), "", 1);
-}
-
-#[test]
-fn move_namespaces_resumes_after_crash_at_any_point() {
-    let scenario = Scenario::of("migrate-raft-fast", ONE).namespaced();
-    crash_everywhere(scenario, "started: restore", 1);
-}
-
-/// The server dies together with the run: half-moved tables are never unsealed again.
-#[test]
-fn move_namespaces_resumes_after_crash_of_run_and_server() {
-    let scenario = Scenario::of("migrate-raft-fast", ONE).namespaced();
-    let points = scenario.undisturbed().points();
-    let first = points
-        .iter()
-        .position(|point| point.contains("started: move-namespaces"));
-    let last = points
-        .iter()
-        .position(|point| point.contains("finished: move-namespaces"));
-    run_schedules(first.unwrap()..last.unwrap(), &points, |point| {
-        in_virtual_time(async {
-            let lab = scenario.lab();
-            let ended = lab
-                .process(&Arc::new(Faults::at(point, Fault::Crash)))
-                .await;
-            if !matches!(ended, ProcessEnd::Killed) {
-                return Err(format!("it did not die, but ended: {}", ended.message()));
-            }
-            lab.world().restart_all(point.is_multiple_of(2));
-            run_to_end(&lab, 1).await
-        })
-    });
-}
-
-#[test]
-fn runbook_without_move_namespaces_refuses_child_namespaces() {
-    let lab = Scenario::of("migrate-raft", ONE).namespaced().lab();
+fn operator_migrate_refuses_child_namespaces() {
+    let lab = Scenario::of("operator-migrate", ONE).lab();
+    lab.world().add_namespace();
     in_virtual_time(async {
         let ended = lab.process(&Arc::new(Faults::none())).await;
         assert!(
@@ -95,12 +59,7 @@ fn runbook_without_move_namespaces_refuses_child_namespaces() {
 
 #[test]
 fn rescue_of_a_stopped_server_resumes_after_crash_at_any_point() {
-    for runbook in [
-        "migrate-raft",
-        "migrate-raft-fast",
-        "migrate-raft-direct",
-        "operator-migrate",
-    ] {
+    for runbook in ["migrate-by-restore", "migrate-raft", "operator-migrate"] {
         crash_everywhere(Scenario::of(runbook, ONE).upgraded(), "", 3);
     }
 }
@@ -108,15 +67,15 @@ fn rescue_of_a_stopped_server_resumes_after_crash_at_any_point() {
 #[test]
 fn rescue_beside_another_cluster_resumes_after_crash_at_any_point() {
     crash_everywhere(Scenario::of("migrate-raft", ONE).replaced(), "", 2);
-    for runbook in ["migrate-raft-fast", "operator-migrate"] {
+    for runbook in ["migrate-by-restore", "operator-migrate"] {
         let scenario = Scenario::of(runbook, ONE).replaced();
         crash_everywhere(scenario, "started: stash-unseal-key", 5);
     }
 }
 
 #[test]
-fn migrate_raft_direct_resumes_after_crash_at_any_point() {
-    crash_everywhere(Scenario::of("migrate-raft-direct", ONE), "", 1);
+fn migrate_raft_resumes_after_crash_at_any_point() {
+    crash_everywhere(Scenario::of("migrate-raft", ONE), "", 1);
 }
 
 #[test]
@@ -145,15 +104,14 @@ fn resume_after_crash_between_unseal_shares() {
 
 #[test]
 fn resume_after_crash_while_failed_restore_is_cleared() {
-    for runbook in RESTORING {
-        let scenario = Scenario::of(runbook, ONE).with(Mishap::LeaderDies);
+    for scenario in RESTORING.map(|it| it.with(Mishap::LeaderDies)) {
         crash_everywhere(scenario, "openbao-0: snapshot-force", 1);
     }
 }
 
 #[test]
 fn resume_after_crash_while_follower_missed_restore() {
-    let scenario = Scenario::of("migrate-raft", ONE).with(Mishap::FollowerMisses);
+    let scenario = Scenario::of("migrate-by-restore", ONE).with(Mishap::FollowerMisses);
     crash_everywhere(scenario, "openbao-0: snapshot-force", 4);
 }
 
@@ -161,7 +119,7 @@ fn resume_after_crash_while_follower_missed_restore() {
 #[test]
 fn follower_that_misses_the_restore_joins_again_later() {
     for mishap in [Mishap::FollowerHangs, Mishap::FollowerMisses] {
-        let lab = Scenario::of("migrate-raft", ONE).with(mishap).lab();
+        let lab = Scenario::of("migrate-by-restore", ONE).with(mishap).lab();
         in_virtual_time(async {
             let ended = lab.process(&Arc::new(Faults::none())).await;
             assert!(ended.is_finished(), "{}", ended.message());
@@ -177,7 +135,7 @@ fn follower_that_misses_the_restore_joins_again_later() {
 
 #[test]
 fn resume_after_crash_while_lost_follower_rejoins() {
-    let scenario = Scenario::of("migrate-raft", ONE).with(Mishap::FollowerDies);
+    let scenario = Scenario::of("migrate-by-restore", ONE).with(Mishap::FollowerDies);
     crash_everywhere(scenario, "openbao-0: snapshot-force", 1);
 }
 
@@ -242,7 +200,6 @@ fn crash_at_random(seed: usize) -> Result<(), String> {
     let lab = Scenario {
         mishap: mishaps[dice.below(5)],
         hooked: dice.below(2) == 0,
-        namespaced: RUNBOOKS[book] == "migrate-raft-fast" && dice.below(2) == 0,
         on_pebbledb: RUNBOOKS[book] == "operator-migrate" && dice.below(2) == 0,
         ..Scenario::of(RUNBOOKS[book], shares)
     }
@@ -309,12 +266,11 @@ fn run_finishes_after_any_lost_call() {
 fn call_with_unknown_outcome_is_observed_before_retry() {
     for (runbook, call, times) in [
         // The call arrived, which an observation shows.
-        ("migrate-raft", "openbao-0: snapshot-force", 1),
-        ("migrate-raft-fast", "openbao-0: snapshot-force", 1),
-        ("migrate-raft", "openbao-0: seal", 1),
+        ("migrate-by-restore", "openbao-0: snapshot-force", 1),
+        ("migrate-by-restore", "openbao-0: seal", 1),
         // The keys are lost with the answer: the first cluster is moved aside before the second
         // init.
-        ("migrate-raft", "openbao-0: init", 2),
+        ("migrate-by-restore", "openbao-0: init", 2),
     ] {
         let scenario = Scenario::of(runbook, ONE);
         let calls = scenario.undisturbed().calls();
@@ -338,7 +294,7 @@ fn call_with_unknown_outcome_is_observed_before_retry() {
 
 #[test]
 fn failed_observation_is_retried() {
-    let lab = Scenario::of("migrate-raft", ONE).lab();
+    let lab = Scenario::of("migrate-by-restore", ONE).lab();
     in_virtual_time(async {
         let ended = lab.process(&Arc::new(Faults::lose_read(3))).await;
         assert!(ended.is_finished(), "{}", ended.message());
@@ -399,9 +355,9 @@ fn run_finishes_although_api_server_is_away_for_a_minute() {
 #[test]
 fn outage_end_missed_by_killed_run_is_reported_with_bounds() {
     for (runbook, point, seen) in [
-        ("migrate-raft", "before the mark OutageEnded", false),
+        ("migrate-by-restore", "before the mark OutageEnded", false),
         ("reseed", "before the mark OutageEnded", false),
-        ("migrate-raft", "before openbao-0: unseal", true),
+        ("migrate-by-restore", "before openbao-0: unseal", true),
     ] {
         let scenario = Scenario::of(runbook, ONE);
         let points = scenario.undisturbed().points();

@@ -31,14 +31,14 @@ fn replace_snapshot(lab: &Lab, entries: &Entries) {
 
 #[test]
 fn each_dropped_or_altered_entry_of_a_snapshot_is_named_before_the_restore() {
-    let mut on_pebbledb = Scenario::of("migrate-raft-fast", ONE);
+    let mut on_pebbledb = Scenario::of("migrate-by-restore", ONE);
     on_pebbledb.on_pebbledb = true;
     in_virtual_time(async {
         for (lab, step) in [
-            (Lab::new("migrate-raft", ONE), "unseal"),
-            (on_pebbledb.lab(), "init"),
-            (Lab::beside_source(), "unseal"),
-            (Lab::beside_cluster(), "unseal"),
+            (Lab::new("migrate-by-restore", ONE), "unseal"),
+            (on_pebbledb.lab(), "unseal"),
+            (Lab::beside_source(), "apply"),
+            (Lab::beside_cluster(), "apply"),
             (Lab::lost_with_temporary_cluster(), "unseal"),
         ] {
             let mut lab = run_until(lab, step).await;
@@ -72,7 +72,7 @@ fn each_dropped_or_altered_entry_of_a_snapshot_is_named_before_the_restore() {
 #[test]
 fn entry_that_snapshot_and_digests_both_lack_is_found_and_copied_again() {
     in_virtual_time(async {
-        let lab = run_until(Lab::new("migrate-raft-fast", ONE), "init").await;
+        let lab = run_until(Lab::new("migrate-by-restore", ONE), "unseal").await;
         let mut entries = data_dir::unpack(&lab.path("run/final.snap")).unwrap();
         entries.remove("sys/policy/default");
         replace_snapshot(&lab, &entries);
@@ -92,7 +92,7 @@ fn entry_that_snapshot_and_digests_both_lack_is_found_and_copied_again() {
 fn follower_that_differs_from_its_leader_in_one_secret_fails_the_run() {
     for (name, value) in [("one", None), ("one", Some("other")), ("more", Some("new"))] {
         in_virtual_time(async {
-            let lab = run_until(Lab::new("migrate-raft", ONE), "restore").await;
+            let lab = run_until(Lab::new("migrate-by-restore", ONE), "restore").await;
             let key = format!("logical/{MOUNTED}/metadata/{name}");
             {
                 let mut world = lab.world();

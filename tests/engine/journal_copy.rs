@@ -17,12 +17,7 @@ use baoctl_core::journal::{self, JournalCopy, JournalCopyError, Record};
 use baoctl_core::model::Impact;
 use baoctl_engine::{Error, RollbackOptions, RunOutcome};
 
-const RUNBOOKS: [&str; 4] = [
-    "migrate-raft",
-    "migrate-raft-fast",
-    "migrate-raft-direct",
-    "operator-migrate",
-];
+const RUNBOOKS: [&str; 3] = ["migrate-by-restore", "migrate-raft", "operator-migrate"];
 const ONE: Shares = (1, 1);
 
 /// The state of the copy in the cluster, which all processes share.
@@ -415,7 +410,7 @@ fn run_survives_a_thousand_machine_losses() {
 
 #[test]
 fn outdated_journal_is_refused_after_takeover() {
-    let mut scenario = CopyScenario::new("migrate-raft");
+    let mut scenario = CopyScenario::new("migrate-by-restore");
     in_virtual_time(async {
         let (ended, ..) = scenario
             .process(Faults::at(60, Fault::Crash), |_| None)
@@ -445,7 +440,7 @@ fn outdated_journal_is_refused_after_takeover() {
 fn rollback_is_replicated_to_journal_copy() {
     in_virtual_time(async {
         for down_from in [None, Some(1), Some(4), Some(8)] {
-            let mut scenario = CopyScenario::new("migrate-raft");
+            let mut scenario = CopyScenario::new("migrate-by-restore");
             scenario.lab = scenario.lab.ranged(None, Some("init"));
             let (ended, ..) = scenario.process(Faults::none(), |_| None).await;
             assert!(matches!(
@@ -481,7 +476,7 @@ fn rollback_is_replicated_to_journal_copy() {
 #[test]
 fn rollback_does_not_wait_for_a_journal_copy_that_takes_no_records() {
     in_virtual_time(async {
-        let mut scenario = CopyScenario::new("migrate-raft");
+        let mut scenario = CopyScenario::new("migrate-by-restore");
         scenario.lab = scenario.lab.ranged(None, Some("init"));
         scenario.process(Faults::none(), |_| None).await;
         scenario.lab.rollback = Some(RollbackOptions::default());

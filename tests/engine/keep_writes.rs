@@ -16,7 +16,7 @@ const DELETED: &str = "sys/policy/default";
 
 /// Moves to Raft, lets clients write and delete, and prepares the rollback.
 async fn migrate() -> Lab {
-    let mut lab = Lab::new("migrate-raft-direct", (1, 1));
+    let mut lab = Lab::new("migrate-raft", (1, 1));
     lab.world().encrypt_data();
     let ended = lab.process(&Arc::new(Faults::none())).await;
     assert!(ended.is_finished(), "{}", ended.message());

@@ -78,8 +78,7 @@ fn is_served(lab: &Lab) -> bool {
     world.tick();
     let serving = MEMBERS.into_iter().filter(|name| world.is_active(name));
     let serving = serving.map(|name| world.server(name).unwrap());
-    let serving =
-        serving.filter(|it| !it.isolated && (is_reseeded || it.open.as_deref() == Some("old")));
+    let serving = serving.filter(|it| is_reseeded || it.open.as_deref() == Some("old"));
     let serving = serving.count();
     assert!(serving <= 1, "two servers take writes");
     serving == 1 && !world.is_closed
@@ -159,7 +158,7 @@ fn clients_are_served_although_any_call_of_the_outage_fails_for_good() {
 
 #[test]
 fn run_in_a_pipeline_rolls_back_after_a_failure_that_loses_nothing() {
-    let runbook = "migrate-raft-direct";
+    let runbook = "migrate-raft";
     let faults = Arc::new(Faults::count_records());
     assert!(in_virtual_time(Lab::new(runbook, ONE).process(&faults)).is_finished());
     let mut rolled_back = 0;
@@ -190,12 +189,12 @@ fn clients_are_served_although_any_call_of_the_rollback_fails_for_good() {
     };
     let mut cases = BTreeSet::new();
     for (runbook, step) in [
-        ("migrate-raft", "unseal"),
-        ("migrate-raft", "finish"),
-        ("operator-migrate", "switch"),
-        ("operator-migrate", "migrate"),
-        ("migrate-raft-direct", "migrate"),
-        ("reseed", "finish"),
+        ("migrate-by-restore", "unseal"),
+        ("migrate-by-restore", "land"),
+        ("operator-migrate", "apply"),
+        ("operator-migrate", "init"),
+        ("migrate-raft", "init"),
+        ("reseed", "land"),
     ] {
         let faults = Arc::new(Faults::count_records());
         in_virtual_time(async { roll_back(&mut stop_after(runbook, step).await, &faults).await });
@@ -215,14 +214,16 @@ fn clients_are_served_although_any_call_of_the_rollback_fails_for_good() {
 
 /// Returns the last point of an undisturbed `migrate-raft` with this text.
 fn find_point(what: &str) -> usize {
-    let points = Scenario::of("migrate-raft", ONE).undisturbed().points();
+    let points = Scenario::of("migrate-by-restore", ONE)
+        .undisturbed()
+        .points();
     points.iter().rposition(|it| it.contains(what)).unwrap()
 }
 
 #[test]
 fn rollback_completes_although_the_data_directory_takes_no_lock() {
     let (mut lab, faults) = (
-        Lab::new("migrate-raft", ONE),
+        Lab::new("migrate-by-restore", ONE),
         break_call(0, "write core/migration"),
     );
     in_virtual_time(async {
@@ -256,7 +257,7 @@ async fn time_to_serve(lab: &Lab, from: &'static str) -> Duration {
 
 #[test]
 fn majority_with_the_data_does_not_wait_for_a_follower_that_hangs() {
-    let scenario = Scenario::of("migrate-raft", ONE);
+    let scenario = Scenario::of("migrate-by-restore", ONE);
     let [plain, hung] = [scenario, scenario.with(Mishap::FollowerHangs)]
         .map(|it| in_virtual_time(time_to_serve(&it.lab(), "snapshot-force")));
     println!("{plain:?} undisturbed, {hung:?} with a follower that hangs");
@@ -270,7 +271,7 @@ fn majority_with_the_data_does_not_wait_for_a_follower_that_hangs() {
 fn majority_is_unsealed_although_a_follower_hangs_after_the_restore() {
     let crash = find_point("started: unseal");
     for member in &MEMBERS[1..] {
-        let lab = Lab::new("migrate-raft", ONE);
+        let lab = Lab::new("migrate-by-restore", ONE);
         in_virtual_time(async {
             lab.process(&Arc::new(Faults::at(crash, Fault::Crash)))
                 .await;
@@ -283,7 +284,7 @@ fn majority_is_unsealed_although_a_follower_hangs_after_the_restore() {
 
 #[test]
 fn server_that_does_not_start_is_rolled_back_after_30_s_without_answer() {
-    let mut lab = Lab::new("migrate-raft", ONE);
+    let mut lab = Lab::new("migrate-by-restore", ONE);
     lab.consent = Consent::UntilOutage;
     lab.world().fails_on_raft = true;
     let waited = in_virtual_time(time_to_serve(&lab, ": seal"));

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use baoctl_engine::{Error, RollbackOptions, RunOutcome};
 
 use crate::scripted::{
-    Fault, Faults, Lab, Mishap, ProcessEnd, crash_everywhere, in_virtual_time, run_schedules,
-    undisturbed,
+    Fault, Faults, Lab, ProcessEnd, crash_everywhere, in_virtual_time, run_schedules, undisturbed,
 };
 
 async fn run_process(lab: &Lab) -> ProcessEnd {
@@ -21,13 +20,6 @@ fn move_to_another_release_resumes_after_crash_at_any_point() {
 #[test]
 fn move_from_raft_to_another_release_resumes_after_crash_at_any_point() {
     crash_everywhere(Lab::beside_cluster, None, "");
-}
-
-/// The run rewinds to the temporary cluster, while the source stays stopped.
-#[test]
-fn move_to_another_release_resumes_after_crash_while_failed_restore_is_cleared() {
-    let mishap = Some(Mishap::LeaderDies);
-    crash_everywhere(Lab::beside_source, mishap, "openbao-0: snapshot-force");
 }
 
 /// Kills a run at every third point from the trial restore on, and rolls it back.
@@ -92,7 +84,7 @@ fn newest_store_of_a_stopped_source_is_copied() {
 /// Both would revoke the leases of the other, and clients would lose what they wrote to the source.
 #[test]
 fn source_on_raft_that_runs_again_is_found_and_returned_to() {
-    for until in ["switch", "join", "restore"] {
+    for until in ["apply", "init", "restore"] {
         in_virtual_time(async {
             let mut lab = Lab::beside_cluster().ranged(None, Some(until));
             let ended = run_process(&lab).await;

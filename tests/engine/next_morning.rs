@@ -59,7 +59,7 @@ fn resume_repeats_an_outdated_trial_restore() {
 
 #[test]
 fn signal_before_the_seal_returns_the_key_that_the_secret_had() {
-    let own = Scenario::of("migrate-raft-direct", ONE).hooked();
+    let own = Scenario::of("migrate-raft", ONE).hooked();
     for scenario in [own, own.replaced()] {
         let point = find_point(scenario, "finished: stash-unseal-key: Done");
         let lab = scenario.lab();
@@ -78,7 +78,7 @@ fn signal_before_the_seal_returns_the_key_that_the_secret_had() {
 /// The process repeats the trial, is refused for its token, and returns the key.
 #[test]
 fn run_ends_after_crash_at_any_point_of_a_withdrawal() {
-    let scenario = Scenario::of("migrate-raft-direct", ONE).single().hooked();
+    let scenario = Scenario::of("migrate-raft", ONE).single().hooked();
     let stop = find_point(scenario, "started: seal-source");
     for point in 0.. {
         let was_killed = in_virtual_time(async {

@@ -18,7 +18,7 @@ use baoctl_engine::{Error, RunOutcome};
 
 #[test]
 fn first_signal_stops_after_running_action() {
-    let scenario = Scenario::of("migrate-raft", ONE);
+    let scenario = Scenario::of("migrate-by-restore", ONE);
     let program = Loaded::named(scenario.runbook).unwrap().runbook;
     let points = scenario.undisturbed().points();
     run_schedules((2..points.len() - 2).step_by(4), &points, |point| {
@@ -48,7 +48,7 @@ fn first_signal_stops_after_running_action() {
 
 #[test]
 fn second_signal_stops_at_once() {
-    let scenario = Scenario::of("migrate-raft-fast", ONE);
+    let scenario = Scenario::of("migrate-raft", ONE);
     let points = scenario.undisturbed().points();
     let cut_off = AtomicUsize::new(0);
     let runs = run_each_schedule((2..points.len() - 2).step_by(3), &points, |point| {
@@ -107,8 +107,8 @@ fn check_untouched(lab: &Lab) {
 
 #[test]
 fn declined_step_does_not_start() {
-    for step in ["test-keys", "switch"] {
-        let mut lab = Scenario::of("migrate-raft", ONE).lab();
+    for step in ["record-keys", "apply"] {
+        let mut lab = Scenario::of("migrate-by-restore", ONE).lab();
         lab.consent = Consent::NotTo(step);
         in_virtual_time(async {
             let ended = lab.process(&Arc::new(Faults::none())).await;
@@ -118,7 +118,7 @@ fn declined_step_does_not_start() {
             assert_eq!(declined.as_deref(), Some(step));
             let began = |record: &Record| matches!(record, Record::Intent { action, .. } if action.step == step);
             assert!(!lab.records().iter().any(began));
-            if step == "switch" {
+            if step == "apply" {
                 check_untouched(&lab);
             }
             lab.consent = Consent::Always;
@@ -134,20 +134,20 @@ fn planned_steps_after_seal_ask_nothing() {
         let lab = Scenario::of(runbook, ONE).lab();
         in_virtual_time(run_to_end(&lab, 1)).unwrap();
         let questions = lab.questions();
-        let early = |step: &str| ["backup", "test-keys", "switch"].contains(&step);
+        let early = |step: &str| ["snapshot", "record-keys", "apply"].contains(&step);
         assert!(questions.iter().all(|it| early(&it.step)), "{questions:?}");
-        let consent = questions.iter().find(|it| it.step == "switch").unwrap();
+        let consent = questions.iter().find(|it| it.step == "apply").unwrap();
         let typed = Confirmation::TypeName("vault".to_owned());
         assert_eq!(consent.confirmation, typed);
-        let covers = |line: &String| line.ends_with("verify, finish");
+        let covers = |line: &String| line.ends_with("verify, land");
         assert!(consent.consequences.iter().any(covers), "{consent:?}");
     }
 }
 
 #[test]
 fn declined_redo_keeps_leftovers() {
-    for runbook in RESTORING {
-        let mut lab = Scenario::of(runbook, ONE).with(Mishap::LeaderDies).lab();
+    for scenario in RESTORING {
+        let mut lab = scenario.with(Mishap::LeaderDies).lab();
         lab.consent = Consent::NotToRedo;
         in_virtual_time(async {
             // Each resume asks again.
@@ -172,19 +172,19 @@ fn declined_redo_keeps_leftovers() {
 fn step_ranges_run_in_order() {
     in_virtual_time(async {
         let kind = || Arc::new(Faults::none());
-        let lab = Scenario::of("migrate-raft", ONE)
+        let lab = Scenario::of("migrate-by-restore", ONE)
             .lab()
-            .ranged(None, Some("test-keys"));
+            .ranged(None, Some("record-keys"));
         let ended = lab.process(&kind()).await;
         assert!(
-            matches!(ended, ProcessEnd::Returned(Ok(RunOutcome::Reached(step))) if step == "test-keys")
+            matches!(ended, ProcessEnd::Returned(Ok(RunOutcome::Reached(step))) if step == "record-keys")
         );
         check_untouched(&lab);
 
         let lab = lab.ranged(Some("restore"), None);
         let ended = lab.process(&kind()).await;
         assert!(
-            matches!(ended, ProcessEnd::Returned(Err(Error::OutOfOrder { missing, .. })) if missing == "switch")
+            matches!(ended, ProcessEnd::Returned(Err(Error::OutOfOrder { missing, .. })) if missing == "apply")
         );
         let lab = lab.ranged(Some("everything"), None);
         let ended = lab.process(&kind()).await;
@@ -194,7 +194,7 @@ fn step_ranges_run_in_order() {
         ));
         check_untouched(&lab);
 
-        let lab = lab.ranged(Some("switch"), Some("init"));
+        let lab = lab.ranged(Some("apply"), Some("init"));
         let ended = lab.process(&kind()).await;
         assert!(
             matches!(ended, ProcessEnd::Returned(Ok(RunOutcome::Reached(step))) if step == "init")
@@ -207,8 +207,8 @@ fn step_ranges_run_in_order() {
 
 #[test]
 fn outage_is_rolled_back_after_five_minutes_without_answer() {
-    for runbook in RESTORING {
-        let mut lab = Scenario::of(runbook, ONE).with(Mishap::LeaderDies).lab();
+    for scenario in RESTORING {
+        let mut lab = scenario.with(Mishap::LeaderDies).lab();
         lab.consent = Consent::UntilOutage;
         in_virtual_time(async {
             let started = tokio::time::Instant::now();
@@ -219,7 +219,7 @@ fn outage_is_rolled_back_after_five_minutes_without_answer() {
             lab.check_rolled_back();
         });
         let questions = lab.questions();
-        let consent = questions.iter().find(|it| it.step == "switch").unwrap();
+        let consent = questions.iter().find(|it| it.step == "apply").unwrap();
         let says = |it: &String| it.contains("gets no answer for 5 min");
         assert!(consent.consequences.iter().any(says), "{consent:?}");
     }

@@ -9,7 +9,7 @@ use crate::scenario::{ONE, Scenario};
 use crate::scripted::{Faults, Lab, NEW_SECRET, data_dir, in_virtual_time, native};
 
 fn lab() -> Lab {
-    Scenario::of("migrate-raft", ONE).replaced().lab()
+    Scenario::of("migrate-by-restore", ONE).replaced().lab()
 }
 
 async fn run_process(lab: &Lab) -> String {
@@ -36,7 +36,7 @@ fn sealed_cluster_is_saved_without_an_outage() {
 #[test]
 fn cluster_that_serves_since_the_checks_is_not_stopped() {
     in_virtual_time(async {
-        let mut lab = lab().ranged(None, Some("test-keys"));
+        let mut lab = lab().ranged(None, Some("record-keys"));
         let open = lab.world().server("openbao-0").unwrap().open.clone();
         seal(&lab);
         run_process(&lab).await;

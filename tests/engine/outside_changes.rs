@@ -33,10 +33,13 @@ fn change_while_stopped(scenario: Scenario, point: &str, act: impl FnOnce(&Lab))
 
 #[test]
 fn resume_refuses_cluster_that_run_did_not_initialise() {
-    let (lab, output) =
-        change_while_stopped(Scenario::of("migrate-raft", ONE), "started: init", |lab| {
+    let (lab, output) = change_while_stopped(
+        Scenario::of("migrate-by-restore", ONE),
+        "started: init",
+        |lab| {
             lab.world().init("openbao-0", 1, 1).unwrap();
-        });
+        },
+    );
     assert!(output.contains("find out whose it is"), "{output}");
     assert_eq!(lab.world().inits, 1);
     assert!(
@@ -50,7 +53,7 @@ fn resume_refuses_cluster_that_run_did_not_initialise() {
 
 #[test]
 fn resume_after_rewind_refuses_cluster_that_run_did_not_initialise() {
-    let scenario = Scenario::of("migrate-raft", ONE).with(Mishap::LeaderDies);
+    let scenario = Scenario::of("migrate-by-restore", ONE).with(Mishap::LeaderDies);
     let (lab, output) = change_while_stopped(scenario, "rewound to init", |lab| {
         lab.world().init("openbao-0", 1, 1).unwrap();
     });
@@ -61,7 +64,7 @@ fn resume_after_rewind_refuses_cluster_that_run_did_not_initialise() {
 
 #[test]
 fn source_restarted_after_seal_is_not_copied() {
-    let scenario = Scenario::of("migrate-raft", ONE);
+    let scenario = Scenario::of("migrate-by-restore", ONE);
     let (lab, output) = change_while_stopped(scenario, "started: write-migration-lock", |lab| {
         lab.world().stop("openbao-0");
         lab.world().start("openbao-0").unwrap();
@@ -75,7 +78,7 @@ fn source_restarted_after_seal_is_not_copied() {
 
 #[test]
 fn source_written_after_copy_is_not_replaced() {
-    let scenario = Scenario::of("migrate-raft", ONE);
+    let scenario = Scenario::of("migrate-by-restore", ONE);
     let (lab, output) = change_while_stopped(scenario, "started: switch-to-raft", |lab| {
         let data = lab.world().data.clone();
         std::fs::write(data.join("logical/_late"), r#"{"Value":"eA=="}"#).unwrap();
@@ -144,12 +147,7 @@ fn write_to_unsealed_source(lab: &Lab) {
 
 #[test]
 fn release_is_not_switched_under_a_source_that_others_unsealed() {
-    for runbook in [
-        "migrate-raft",
-        "migrate-raft-fast",
-        "migrate-raft-direct",
-        "operator-migrate",
-    ] {
+    for runbook in ["migrate-by-restore", "migrate-raft", "operator-migrate"] {
         let scenario = Scenario::of(runbook, ONE);
         let (mut lab, output) = change_while_stopped(
             scenario,
@@ -173,7 +171,7 @@ fn source_written_after_its_store_is_not_replaced_and_a_rollback_keeps_the_write
         (false, "was unsealed during the run"),
         (true, "changed after it was copied"),
     ] {
-        let scenario = Scenario::of("migrate-raft-direct", ONE);
+        let scenario = Scenario::of("migrate-raft", ONE);
         let refuse = || {
             let (mut lab, output) =
                 change_while_stopped(scenario, "started: replace-source", |lab| {
@@ -206,7 +204,7 @@ fn source_written_after_its_store_is_not_replaced_and_a_rollback_keeps_the_write
 /// After the switch, a source that restarts by itself comes up on Raft.
 #[test]
 fn source_that_wrote_before_it_restarted_on_raft_is_named() {
-    for runbook in ["migrate-raft", "migrate-raft-fast", "migrate-raft-direct"] {
+    for runbook in ["migrate-by-restore", "migrate-raft"] {
         let scenario = Scenario::of(runbook, ONE);
         let (lab, output) = change_while_stopped(scenario, "started: replace-source", |lab| {
             write_to_unsealed_source(lab);
@@ -220,7 +218,7 @@ fn source_that_wrote_before_it_restarted_on_raft_is_named() {
 
 #[test]
 fn writes_to_the_source_are_a_task_if_the_new_store_serves_already() {
-    let scenario = Scenario::of("migrate-raft-direct", ONE);
+    let scenario = Scenario::of("migrate-raft", ONE);
     let (lab, output) = change_while_stopped(scenario, "started: replace-source", |lab| {
         write_to_unsealed_source(lab);
         let mut world = lab.world();
@@ -252,7 +250,7 @@ fn missing_migrated_store_is_detected() {
 /// The trial restore says nothing about keys and data that have changed since.
 #[test]
 fn keyring_changed_since_trial_restore_stops_run() {
-    let scenario = Scenario::of("migrate-raft", ONE);
+    let scenario = Scenario::of("migrate-by-restore", ONE);
     let (lab, output) = change_while_stopped(scenario, "started: copy-sealed-data", |lab| {
         let mut world = lab.world();
         world.key_sets.push(KeySet::new("other", 1, 1));
@@ -270,7 +268,7 @@ fn keyring_changed_since_trial_restore_stops_run() {
 /// it.
 #[test]
 fn mount_added_after_preflight_is_no_difference() {
-    let scenario = Scenario::of("migrate-raft", ONE);
+    let scenario = Scenario::of("migrate-by-restore", ONE);
     let at = |faults: &Faults, point: &str| {
         let points = faults.points();
         points.iter().position(|it| it.ends_with(point)).unwrap()
@@ -302,7 +300,7 @@ fn mount_added_after_preflight_is_no_difference() {
 
 #[test]
 fn standby_that_cannot_be_read_fails_the_comparison() {
-    let lab = Scenario::of("migrate-raft", ONE).lab();
+    let lab = Scenario::of("migrate-by-restore", ONE).lab();
     lab.world().standbys_redirect = true;
     in_virtual_time(async {
         let error = run_to_end(&lab, 1).await.unwrap_err();
@@ -313,7 +311,7 @@ fn standby_that_cannot_be_read_fails_the_comparison() {
 /// The run keeps a copy of the tested keys. Their file may be gone or changed.
 #[test]
 fn resume_works_without_original_keys_file() {
-    let scenario = Scenario::of("migrate-raft", ONE);
+    let scenario = Scenario::of("migrate-by-restore", ONE);
     let points = scenario.undisturbed().points();
     let at = points
         .iter()
@@ -345,7 +343,7 @@ fn resume_works_without_original_keys_file() {
 
 #[test]
 fn program_that_unseals_the_source_is_named_as_the_cause() {
-    let lab = Scenario::of("migrate-raft", ONE).lab();
+    let lab = Scenario::of("migrate-by-restore", ONE).lab();
     in_virtual_time(async {
         lab.world().has_unsealer = true;
         let faults = Arc::new(Faults::none());
@@ -360,7 +358,7 @@ fn program_that_unseals_the_source_is_named_as_the_cause() {
 #[test]
 fn source_sealed_by_others_after_refused_seal_is_left_alone() {
     for stopped in [false, true] {
-        let lab = Scenario::of("migrate-raft", ONE).lab();
+        let lab = Scenario::of("migrate-by-restore", ONE).lab();
         in_virtual_time(async {
             let faults = Arc::new(Faults::none());
             lab.world().refuses_seals = true;
@@ -399,7 +397,7 @@ fn client_writes_before_comparison_are_no_difference() {
         (format!("-{mounted}/metadata/one"), deleted),
         ("-core/seal-config".to_owned(), "lacks 1 entries"),
     ] {
-        let scenario = Scenario::of("migrate-raft", ONE);
+        let scenario = Scenario::of("migrate-by-restore", ONE);
         let points = scenario.undisturbed().points();
         let at = points
             .iter()
@@ -429,7 +427,7 @@ fn client_writes_before_comparison_are_no_difference() {
 /// A token that expires too soon is detected while the source still serves.
 #[test]
 fn expiring_token_prevents_seal() {
-    let scenario = Scenario::of("migrate-raft", ONE);
+    let scenario = Scenario::of("migrate-by-restore", ONE);
     let (lab, output) = change_while_stopped(scenario, "started: seal-source", |lab| {
         lab.world().token_left = Duration::from_mins(20);
     });
@@ -462,7 +460,7 @@ fn serve(lab: &Lab, name: &str) {
 
 #[test]
 fn restore_never_overwrites_serving_cluster() {
-    let scenario = Scenario::of("migrate-raft-fast", ONE);
+    let scenario = Scenario::of("migrate-by-restore", ONE).single();
     for (name, point) in [
         ("old", "event started: restore"),
         ("other", "event started: restore"),
@@ -486,8 +484,7 @@ fn restore_never_overwrites_serving_cluster() {
 
 #[test]
 fn voter_unsealed_by_others_with_old_key_counts_as_restored() {
-    for runbook in RESTORING {
-        let scenario = Scenario::of(runbook, ONE);
+    for scenario in RESTORING {
         let (lab, output) =
             change_while_stopped(scenario, "event finished: restore: Done", |lab| {
                 lab.world().unseal("openbao-0", "b2xkeHh4eHh4eHg=").unwrap();
@@ -499,7 +496,7 @@ fn voter_unsealed_by_others_with_old_key_counts_as_restored() {
 
 #[test]
 fn voter_that_terminates_while_the_voters_are_recorded_rewinds_the_run() {
-    let scenario = Scenario::of("migrate-raft", ONE);
+    let scenario = Scenario::of("migrate-by-restore", ONE);
     let points = scenario.undisturbed().points();
     let is_start = |it: &String| it.ends_with("event started: await-voters");
     let crash = Faults::at(points.iter().position(is_start).unwrap(), Fault::Crash);

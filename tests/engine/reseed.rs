@@ -50,7 +50,7 @@ fn reseed_of_source_with_data_needs_lose_data() {
 fn reseed_with_lose_data_asks_for_typed_name() {
     in_virtual_time(async {
         let mut lab = Lab::new("reseed", ONE);
-        lab.consent = Consent::NotToTyped("backup");
+        lab.consent = Consent::NotToTyped("snapshot");
         let output = run_process(&lab).await.message();
         assert!(output.contains("declined"), "{output}");
         check_untouched(&lab);
@@ -70,7 +70,7 @@ fn reseed_with_lose_data_asks_for_typed_name() {
 
 /// Ends a run without `--lose-data` right before the seal of an empty source.
 async fn checked_while_empty() -> Lab {
-    let mut lab = Lab::new("reseed", ONE).ranged(None, Some("test-keys"));
+    let mut lab = Lab::new("reseed", ONE).ranged(None, Some("record-keys"));
     lab.lose_data = false;
     lab.world().bare = true;
     let ended = run_process(&lab).await;

@@ -58,7 +58,7 @@ fn snapshot_restore_accepts_release_on_raft() {
 /// store.
 #[test]
 fn snapshot_restore_replaces_uninitialised_server() {
-    let routes = ROUTES.into_iter().zip(["switch", "init"]);
+    let routes = ROUTES.into_iter().zip(["apply", "init"]);
     for (storage, (create, step)) in iproduct!([StorageKind::File, StorageKind::Pebbledb], routes) {
         let installed = || {
             let lab = create();
@@ -203,7 +203,7 @@ fn snapshot_restore_refuses_members_with_raft_files() {
         assert_eq!(lab.world().release.revision, 1);
 
         // The files appear after the checks.
-        let mut lab = mismatched_release().ranged(None, Some("test-keys"));
+        let mut lab = mismatched_release().ranged(None, Some("record-keys"));
         assert!(matches!(
             run_process(&lab).await,
             ProcessEnd::Returned(Ok(RunOutcome::Reached(_)))
@@ -282,8 +282,8 @@ fn unsuitable_snapshot_is_refused_before_any_change() {
     refused(&lab, "snapshot-target-empty");
 
     let mut lab = Lab::lost();
-    lab.consent = Consent::NotTo("switch");
-    refused(&lab, "switch");
+    lab.consent = Consent::NotTo("apply");
+    refused(&lab, "apply");
 
     let lab = Lab::lost();
     let mut entries = lab.lost_entries();
@@ -295,7 +295,7 @@ fn unsuitable_snapshot_is_refused_before_any_change() {
 /// A replaced file was neither checked nor restored on trial. The same file may have another name.
 #[test]
 fn replaced_snapshot_file_is_not_restored() {
-    let mut lab = Lab::lost().ranged(None, Some("test-keys"));
+    let mut lab = Lab::lost().ranged(None, Some("record-keys"));
     in_virtual_time(async {
         assert!(matches!(
             run_process(&lab).await,

@@ -9,12 +9,7 @@ use crate::scripted::{
 use baoctl_core::journal::{Mark, Record};
 use baoctl_engine::{Error, RollbackOptions, RunOutcome};
 
-const RUNBOOKS: [&str; 4] = [
-    "migrate-raft",
-    "migrate-raft-fast",
-    "migrate-raft-direct",
-    "operator-migrate",
-];
+const RUNBOOKS: [&str; 3] = ["migrate-by-restore", "migrate-raft", "operator-migrate"];
 const ONE: Shares = (1, 1);
 
 /// Options that accept the loss of what clients wrote.
@@ -53,28 +48,28 @@ pub fn is_rolled_back(ended: &ProcessEnd) -> bool {
 #[test]
 fn rollback_completes_after_crash_at_any_point() {
     let scenarios = [
-        ("migrate-raft", "test-keys"),
-        ("migrate-raft", "switch"),
-        ("migrate-raft", "unseal"),
-        ("migrate-raft-fast", "init"),
+        ("migrate-by-restore", "record-keys"),
+        ("migrate-by-restore", "apply"),
+        ("migrate-by-restore", "unseal"),
+        ("migrate-raft", "init"),
+        ("migrate-by-restore", "restore"),
+        ("migrate-by-restore", "land"),
         ("migrate-raft", "restore"),
-        ("migrate-raft", "finish"),
-        ("migrate-raft-fast", "restore"),
-        ("migrate-raft-fast", "join"),
-        ("migrate-raft-fast", "finish"),
-        ("operator-migrate", "switch"),
+        ("migrate-raft", "join"),
+        ("migrate-raft", "land"),
+        ("operator-migrate", "apply"),
         ("reseed", "init"),
-        ("reseed", "finish"),
+        ("reseed", "land"),
     ];
     let scenarios = scenarios.map(|(runbook, step)| (Scenario::of(runbook, ONE), step));
-    let replaced = Scenario::of("migrate-raft", ONE).replaced();
-    let replaced = ["switch", "finish"].map(|step| (replaced, step));
+    let replaced = Scenario::of("migrate-by-restore", ONE).replaced();
+    let replaced = ["apply", "land"].map(|step| (replaced, step));
     for (scenario, step) in scenarios.into_iter().chain(replaced) {
         let faults = Arc::new(Faults::none());
         in_virtual_time(async {
             let mut lab = after_in(scenario, step).await;
-            let served = matches!(step, "restore" | "join" | "finish");
-            if served || (scenario.runbook, step) == ("reseed", "init") {
+            let served = matches!(step, "restore" | "join" | "land");
+            if served || step == "init" {
                 let output = run_process(&lab).await.message();
                 assert!(output.contains("would lose what clients wrote"), "{output}");
                 assert!(!lab.state().is_rolling_back());
@@ -112,7 +107,7 @@ fn stopped_rollback_asks_again_if_clients_wrote_meanwhile() {
     for writes in [false, true] {
         let faults = Arc::new(Faults::none());
         in_virtual_time(async {
-            let mut lab = after("migrate-raft", "finish").await;
+            let mut lab = after("migrate-by-restore", "land").await;
             lab.rollback = Some(LOSE);
             assert!(is_rolled_back(&lab.process(&faults).await));
         });
@@ -120,7 +115,7 @@ fn stopped_rollback_asks_again_if_clients_wrote_meanwhile() {
         let is_first_undo = |point: &String| point == "event started: resume-automation";
         let first_undo = points.iter().position(is_first_undo).unwrap();
         in_virtual_time(async {
-            let mut lab = after("migrate-raft", "finish").await;
+            let mut lab = after("migrate-by-restore", "land").await;
             lab.rollback = Some(LOSE);
             let crash = Arc::new(Faults::at(first_undo, Fault::Crash));
             assert!(matches!(lab.process(&crash).await, ProcessEnd::Killed));
@@ -177,14 +172,14 @@ fn rollback_keeps_writes_to_source_unsealed_by_others() {
             in_virtual_time(async {
                 let faults = Arc::new(Faults::none());
                 assert!(
-                    Lab::new("migrate-raft", ONE)
+                    Lab::new("migrate-by-restore", ONE)
                         .process(&faults)
                         .await
                         .is_finished()
                 );
                 let points = faults.points();
                 let at = points.iter().position(|it| it.ends_with(point)).unwrap();
-                let mut lab = Lab::new("migrate-raft", ONE);
+                let mut lab = Lab::new("migrate-by-restore", ONE);
                 lab.process(&Arc::new(Faults::at(at, Fault::Crash))).await;
                 {
                     let mut world = lab.world();
@@ -265,9 +260,9 @@ fn rollback_refuses_cluster_unsealed_by_others() {
 fn run_can_be_rolled_back_after_crash_at_any_point() {
     let running = RUNBOOKS.into_iter().chain(["reseed"]);
     let running = running.map(|runbook| Scenario::of(runbook, ONE));
-    let stopped = ["migrate-raft", "migrate-raft-fast"];
+    let stopped = ["migrate-by-restore", "migrate-raft"];
     let stopped = stopped.map(|runbook| Scenario::of(runbook, ONE).upgraded());
-    let replaced = Scenario::of("migrate-raft", ONE).replaced();
+    let replaced = Scenario::of("migrate-by-restore", ONE).replaced();
     for scenario in running.chain(stopped).chain([replaced]) {
         let points = scenario.undisturbed().points();
         run_schedules((0..points.len()).step_by(2), &points, |point| {
@@ -311,7 +306,7 @@ fn run_can_be_rolled_back_after_crash_at_any_point() {
 #[test]
 fn rollback_counts_and_saves_client_writes_first() {
     in_virtual_time(async {
-        let mut lab = after("migrate-raft", "finish").await;
+        let mut lab = after("migrate-by-restore", "land").await;
         lab.world().write_to_cluster("logical/late");
         let saved = lab.path("saved.snap");
         lab.rollback = Some(RollbackOptions {
@@ -353,7 +348,7 @@ fn rollback_counts_and_saves_client_writes_first() {
 /// A follower's node is dead: the source serves again, and the next step is named.
 #[test]
 fn rollback_needs_no_volume_but_that_of_source() {
-    for runbook in ["migrate-raft", "migrate-raft-fast"] {
+    for runbook in ["migrate-by-restore", "migrate-raft"] {
         in_virtual_time(async {
             let mut lab = after(runbook, "unseal").await;
             lab.world().member_mut("openbao-2").is_lost = true;
@@ -374,7 +369,7 @@ fn rollback_needs_no_volume_but_that_of_source() {
 #[test]
 fn rollback_refuses_changed_data_directory() {
     in_virtual_time(async {
-        let mut lab = after("migrate-raft", "verify").await;
+        let mut lab = after("migrate-by-restore", "verify").await;
         let stray = lab.path("data/logical/_late");
         std::fs::write(&stray, r#"{"Value":""}"#).unwrap();
         lab.rollback = Some(LOSE);
@@ -395,13 +390,16 @@ fn rollback_refuses_changed_data_directory() {
 fn rollback_after_crash_reports_bounds_of_outage() {
     let faults = Arc::new(Faults::none());
     in_virtual_time(async {
-        let ended = after("migrate-raft", "init").await.process(&faults).await;
+        let ended = after("migrate-by-restore", "init")
+            .await
+            .process(&faults)
+            .await;
         assert!(is_rolled_back(&ended), "{}", ended.message());
     });
     let points = faults.points();
     let at = points.iter().position(|it| it.contains("OutageEnded"));
     in_virtual_time(async {
-        let lab = after("migrate-raft", "init").await;
+        let lab = after("migrate-by-restore", "init").await;
         let crash = Arc::new(Faults::at(at.unwrap(), Fault::Crash));
         assert!(matches!(lab.process(&crash).await, ProcessEnd::Killed));
         assert!(is_rolled_back(&run_process(&lab).await));

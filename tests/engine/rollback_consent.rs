@@ -12,7 +12,7 @@ use crate::serving_case::{find_point, run_process};
 
 /// Finishes a migration, lets a client write, and prepares a rollback with an export.
 async fn exporting() -> Lab {
-    let mut lab = after("migrate-raft-fast", "finish").await;
+    let mut lab = after("migrate-by-restore", "land").await;
     lab.world().write_to_cluster("logical/late");
     lab.rollback = Some(RollbackOptions {
         export: Some(lab.path("saved.snap")),
@@ -146,18 +146,15 @@ fn repeated_rollback_checks_the_old_data_again() {
 
 #[test]
 fn rollback_needs_the_typed_name_once_the_outage_has_started() {
-    for (step, is_typed) in [("test-keys", false), ("init", true), ("finish", true)] {
+    for (step, is_typed) in [("record-keys", false), ("init", true), ("land", true)] {
         in_virtual_time(async {
-            let mut lab = after("migrate-raft-fast", step).await;
+            let mut lab = after("migrate-by-restore", step).await;
             lab.rollback = Some(LOSE);
             assert!(is_rolled_back(&run_process(&lab).await));
             let question = lab.questions().pop().unwrap();
             let found = matches!(question.confirmation, Confirmation::TypeName(_));
             assert_eq!(found, is_typed, "{question:?}");
-            assert_eq!(
-                question.text.contains("lose what clients"),
-                step == "finish"
-            );
+            assert_eq!(question.text.contains("lose what clients"), step == "land");
         });
     }
 }
@@ -165,7 +162,7 @@ fn rollback_needs_the_typed_name_once_the_outage_has_started() {
 #[test]
 fn missing_answer_in_the_outage_counts_as_yes_only_if_nothing_is_lost() {
     in_virtual_time(async {
-        let mut lab = after("migrate-raft-fast", "init").await;
+        let mut lab = after("migrate-by-restore", "init").await;
         lab.consent = Consent::UntilOutage;
         let ended = run_process(&lab).await;
         assert!(is_rolled_back(&ended), "{}", ended.message());

@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use crate::scripted::{Faults, Lab, Mishap, Shares, in_virtual_time};
 
-pub const RUNBOOKS: [&str; 5] = [
+pub const RUNBOOKS: [&str; 4] = [
     "migrate-raft",
-    "migrate-raft-fast",
-    "migrate-raft-direct",
+    "migrate-by-restore",
     "operator-migrate",
     "reseed",
 ];
-/// Runbooks that restore a snapshot.
-pub const RESTORING: [&str; 2] = ["migrate-raft", "migrate-raft-fast"];
+/// A restore into three members, and into one.
+pub const RESTORING: [Scenario; 2] = [BY_RESTORE, BY_RESTORE.single()];
+const BY_RESTORE: Scenario = Scenario::of("migrate-by-restore", ONE);
 pub const ONE: Shares = (1, 1);
 pub const THREE_OF_FIVE: Shares = (3, 5);
 
@@ -24,7 +24,6 @@ pub struct Scenario {
     pub shares: Shares,
     pub mishap: Option<Mishap>,
     pub hooked: bool,
-    pub namespaced: bool,
     pub on_pebbledb: bool,
     pub upgraded: bool,
     pub voters: u32,
@@ -38,7 +37,6 @@ impl Scenario {
             shares,
             mishap: None,
             hooked: false,
-            namespaced: false,
             on_pebbledb: false,
             upgraded: false,
             voters: 3,
@@ -57,14 +55,6 @@ impl Scenario {
     pub const fn hooked(self) -> Self {
         Self {
             hooked: true,
-            ..self
-        }
-    }
-
-    /// Adds a child namespace.
-    pub const fn namespaced(self) -> Self {
-        Self {
-            namespaced: true,
             ..self
         }
     }
@@ -96,9 +86,6 @@ impl Scenario {
         lab.world().hooked = self.hooked;
         if self.on_pebbledb {
             lab.world().keep_in_pebbledb();
-        }
-        if self.namespaced {
-            lab.world().add_namespace();
         }
         if self.upgraded {
             lab.world().upgrade();

@@ -53,7 +53,7 @@ fn schedule_resumes_after_crash_at_any_point() {
 #[test]
 fn paused_schedule_runs_after_a_migration_and_pauses_with_its_rollback_through_crashes() {
     let paused = || {
-        let lab = Lab::new("migrate-raft", (1, 1));
+        let lab = Lab::new("migrate-by-restore", (1, 1));
         lab.world().schedule = Some(ScheduleState {
             job: Some("paused"),
             ..ScheduleState::default()

@@ -21,7 +21,7 @@ TRIES = 6
 # The exit code that asks for the other storage in the configuration.
 NEEDS_EDIT = 11
 # The steps after which a run may stop, and the actions after which it may be killed.
-UNTIL = ["test-keys", "switch", "switch", "migrate"]
+UNTIL = ["record-keys", "apply", "apply", "init"]
 MOMENTS = ["trial-restore", "write-migration-lock", "copy-sealed-data", "switch-to-raft"]
 MOMENTS += ["write-store", "compare-entries"]
 

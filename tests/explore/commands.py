@@ -102,7 +102,7 @@ def accept_rollback(world: World, attempt: Attempt) -> None:
 
 def migrate_raft(world: World, step: Step) -> None:
     voters = step.get("voters", "3")
-    flags = ["--runbook", step.get("runbook", "migrate-raft-direct"), "--voters", voters]
+    flags = ["--runbook", step.get("runbook", "migrate-raft"), "--voters", voters]
     flags += ["--standby-reads"] * (step.get("reads") == "standby")
     operate(world, step, flags, lambda: replace(world.cluster, storage="raft", voters=int(voters)))
 

@@ -87,8 +87,8 @@ def draw_options(random: Random, world: World, name: str, number: int) -> dict[s
     reads = random.choice([{}, {"reads": "standby"}])
     match name:
         case "migrate-raft":
-            others = ["migrate-raft", "migrate-raft-fast", "operator-migrate"]
-            runbooks = ["migrate-raft-direct"] * 4 + (others if seal == "shamir" else [])
+            others = ["migrate-by-restore", "operator-migrate"]
+            runbooks = ["migrate-raft"] * 4 + (others if seal == "shamir" else [])
             return {"runbook": random.choice(runbooks), "voters": voters} | reads
         case "migrate-seal":
             seals = ["shamir"] * 4 + ["static", "static", "transit"]
@@ -167,8 +167,8 @@ def draw_accident(seed: int, world: World, earlier: list[Step]) -> Step:
     """Draws one or two accidents of three voters, or one inside a run that is killed."""
     random, cluster = Random(f"{seed}/{len(earlier)}"), world.cluster
     if cluster.storage == "file":
-        others = ["migrate-raft"] * (cluster.seal.kind == "shamir")
-        runbook = random.choice(["migrate-raft-direct"] * 2 + others)
+        others = ["migrate-by-restore"] * (cluster.seal.kind == "shamir")
+        runbook = random.choice(["migrate-raft"] * 2 + others)
         options = {"runbook": runbook, "voters": random.choice("133333")}
         stale = draw_in_a_run(random, "migrate-raft", [STALE]) if random.random() < 0.3 else {}
         return Step("migrate-raft", options | stale)

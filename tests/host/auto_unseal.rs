@@ -76,7 +76,7 @@ fn full_transit_unit_is_killed_everywhere_and_keeps_each_write() {
         "{found}"
     );
 
-    baoctl(&host, "migrate-raft --until=test-keys", 0, &[]);
+    baoctl(&host, "migrate-raft --until=record-keys", 0, &[]);
     host.shell("kill $(cat /root/transit.pid)");
     baoctl(
         &host,

@@ -266,7 +266,7 @@ fn three_machines_become_one_cluster_and_return_byte_for_byte() {
     );
     // A repeated command resumes the run: with the consent, and with its limits.
     for _ in 0..2 {
-        machines.baoctl(&["migrate-raft", "--until=test-keys"]);
+        machines.baoctl(&["migrate-raft", "--until=record-keys"]);
     }
     let hasty = machines.command(&["migrate-raft", "--max-outage=1ms"]);
     assert_ends(&hasty, 5, &["--max-outage"]);
@@ -312,7 +312,7 @@ fn full_machines_that_are_killed_in_each_step_become_one_cluster() {
     let machines = Machines::start();
     let before = machines.observe();
     let migrate = ["migrate-raft", "--max-outage=5m"];
-    machines.run_until(&migrate, Some("migrate"), "0");
+    machines.run_until(&migrate, Some("init"), "0");
     let other = machines.command(&["migrate-raft", "--runbook=own.yaml"]);
     assert_ends(&other, 5, &["cannot take --runbook=own.yaml"]);
     // Those of the second machine, then that of the third, which takes longest.
@@ -328,7 +328,7 @@ fn full_machines_that_are_killed_in_each_step_become_one_cluster() {
         assert_eq!(last["step"], step, "{events:#?}");
         // A later kill may come after the last machine has joined.
         if step == "check" {
-            let limited = machines.command(&["migrate-raft", "--until=test-keys"]);
+            let limited = machines.command(&["migrate-raft", "--until=record-keys"]);
             assert_ends(&limited, 2, &["on Raft already"]);
         }
     }
@@ -354,7 +354,7 @@ fn full_three_machines_return_to_the_first_with_their_writes() {
 fn full_machines_get_backups_and_new_keys_and_do_without_one_that_is_off() {
     let all = Machines::start();
     let hosts = "--host bao-1,bao-2,bao-3 --unit=openbao --keys-file";
-    let said = all.baoctl(&["migrate-raft", "--until=test-keys"]);
+    let said = all.baoctl(&["migrate-raft", "--until=record-keys"]);
     assert!(said.contains(&format!("`baoctl resume {hosts}")), "{said}");
     let said = all.baoctl(&["resume"]);
     assert!(

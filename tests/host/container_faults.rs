@@ -100,7 +100,7 @@ fn trial_container_is_like_the_real_one_and_reaches_nothing_of_it() {
         assert!(!fs::exists(files.path(left)).unwrap(), "{left}");
     }
     // The way out of the message, for a start that needs the network.
-    let resume = files.command(&server, &["resume", "--until=test-keys"]);
+    let resume = files.command(&server, &["resume", "--until=record-keys"]);
     let plain = ["env", "BAOCTL_PLAIN_TRIAL=1"].map(str::to_owned);
     assert_ends(&[&plain[..], &resume].concat(), 0, &["entries decrypted"]);
 }

@@ -268,8 +268,8 @@ fn full_docker_container_is_killed_in_the_outage_created_again_and_rolled_back()
     host.fill(name, "-key-shares=1 -key-threshold=1");
     let before = host.list_objects();
 
-    let events = host.run_until(name, &["migrate-raft", "--container", name], "migrate");
-    assert_eq!(events.last().unwrap()["step"], "migrate", "{events:#?}");
+    let events = host.run_until(name, &["migrate-raft", "--container", name], "init");
+    assert_eq!(events.last().unwrap()["step"], "init", "{events:#?}");
     assert_ends(&host.baoctl(name, &["resume", "--container", name]), 0, &[]);
     host.assert_serves(name, "raft");
     assert_eq!(host.list_objects(), before);

@@ -88,8 +88,8 @@ impl Drop for Process {
 ///
 /// `run` runs `migrate-raft` or `resume` up to this step, and returns its events.
 pub fn kill_in_each_step(run: impl Fn(&str, &str) -> Vec<Value>) {
-    run("migrate-raft", "backup");
-    for step in ["test-keys", "switch", "migrate", "verify", "finish"] {
+    run("migrate-raft", "snapshot");
+    for step in ["record-keys", "apply", "init", "verify", "land"] {
         let events = run("resume", step);
         let last = events.last().unwrap();
         assert_eq!(last["step"], step, "{events:#?}");

@@ -19,7 +19,7 @@ fn full_unit_on_pebbledb_moves_returns_with_its_writes_and_is_cleaned_up() {
         "migrate-raft --accept-single-backup",
     );
     baoctl(host, &format!("{migrate} --dry-run"), 0, &[]);
-    baoctl(host, &format!("{migrate} --until=switch"), 9, &[]);
+    baoctl(host, &format!("{migrate} --until=apply"), 9, &[]);
     baoctl(host, "rollback", 0, &[]);
     assert_serves(host, "pebbledb");
 

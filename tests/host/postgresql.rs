@@ -140,7 +140,7 @@ fn full_unit_on_postgresql_moves_to_raft_and_back() {
     );
     assert_says(
         &host,
-        &with(&MIGRATE, "--until=test-keys"),
+        &with(&MIGRATE, "--until=record-keys"),
         0,
         "uses postgresql storage",
     );
@@ -210,12 +210,12 @@ fn full_rows_that_the_copy_lacks_fail_the_run_and_few_connections_are_enough() {
     host.shell(&format!(
         "echo 'BAO_PG_CONNECTION_URL={few}' >>/etc/openbao/openbao.env"
     ));
-    let until = [&MIGRATE[..], &["--until=test-keys"]].concat();
+    let until = [&MIGRATE[..], &["--until=record-keys"]].concat();
     assert_says(&host, &until, 5, "/db/pw. Write each such secret");
     host.shell(&format!(
         "set -e; {LOG_IN}; bao write kv/joe/db/pw v=1; bao delete {hidden}"
     ));
-    let resume = [&RESUME[..], &["--until=test-keys"]].concat();
+    let resume = [&RESUME[..], &["--until=record-keys"]].concat();
     assert_says(
         &host,
         &resume,

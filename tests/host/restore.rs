@@ -83,7 +83,7 @@ fn full_three_machines_are_restored_through_a_rollback_and_kills() {
 
     let before = first.shell(CONFIGURATION);
     all.baoctl(&["restore", file, "--dry-run"]);
-    all.baoctl(&["restore", file, "--until=switch"]);
+    all.baoctl(&["restore", file, "--until=apply"]);
     assert_ne!(first.shell(CONFIGURATION), before);
     all.baoctl(&["rollback"]);
     assert_eq!(first.shell(CONFIGURATION), before);
@@ -97,7 +97,7 @@ fn full_three_machines_are_restored_through_a_rollback_and_kills() {
     );
     all.run_until(
         &["restore", file, "--token-out=/root/openbao-token"],
-        Some("switch"),
+        Some("apply"),
         "0",
     );
     for step in ["restore", "verify"] {

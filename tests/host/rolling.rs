@@ -52,7 +52,7 @@ fn migrate_in_two_terminals(host: &Container) {
     observe(host, "check", "passed");
     baoctl(
         host,
-        "migrate-raft --until test-keys",
+        "migrate-raft --until record-keys",
         0,
         &["baoctl resume"],
     );
@@ -195,7 +195,7 @@ fn full_three_machines_get_a_seal_and_2_7_with_the_leader_last() {
 fn full_three_machines_with_consistent_reads_get_a_schedule_a_seal_and_2_7() {
     let mut all = Machines::start();
     all.use_one_file();
-    all.baoctl(&["migrate-raft", "--consistent-reads", "--until=test-keys"]);
+    all.baoctl(&["migrate-raft", "--consistent-reads", "--until=record-keys"]);
     let said = all.baoctl(&["resume"]);
     assert_eq!(said.matches("none different").count(), 2, "{said}");
     let (leader, standby) = (&all.machines[0], &all.machines[2]);

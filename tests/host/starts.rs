@@ -63,7 +63,7 @@ fn installed_package_moves_a_unit_with_a_start_script_and_client_certificates() 
     // No process tells the next command the value of the script's variable.
     let mut said = baoctl(
         identity,
-        &format!("migrate-raft --until switch {answers}"),
+        &format!("migrate-raft --until apply {answers}"),
         9,
         &[],
     );

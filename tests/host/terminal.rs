@@ -52,7 +52,7 @@ fn full_answers_alone_move_a_unit_and_resume_it() {
     let at = first.reply(at, "[y/N]", "y");
     let at = first.expect(at, "to confirm");
     first.assert_fits("migrate-host, live", "estimates the outage");
-    first.assert_fits("? switch", "to confirm");
+    first.assert_fits("? apply", "to confirm");
     first.press(CTRL_C);
     first.expect(at, "the run continues while you choose");
     first.press("s");

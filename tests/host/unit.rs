@@ -263,7 +263,7 @@ pub fn kill_everywhere(host: &Container) {
         "{LOG_IN}\necho '{{\"data\": {{\"v\": 1}}}}' >/root/write.json{WRITER}"
     ));
     run_until(
-        &host.command(&[&MIGRATE[..], &["--until=switch"]].concat()),
+        &host.command(&[&MIGRATE[..], &["--until=apply"]].concat()),
         None,
         &[],
     );

@@ -50,7 +50,7 @@ fn units_that_stopped_with_the_server_run_again_and_2_7_refuses_the_rollback() {
     let states = || host.shell("systemctl is-active opener client unused");
     baoctl(
         &host,
-        "migrate-raft --until=switch -v",
+        "migrate-raft --until=apply -v",
         9,
         &["client.service, opener.service"],
     );
@@ -112,7 +112,12 @@ fn trial_unit_is_like_the_real_one_and_read_only_configuration_stops_no_rollback
     baoctl(&host, "migrate-raft", 1, &["tls.key: permission denied"]);
     host.shell("chown openbao /opt/openbao/tls/tls.key");
     host.shell(&format!("({WATCH}) </dev/null >/root/seen 2>&1 &"));
-    baoctl(&host, "resume --until=test-keys", 0, &["entries decrypted"]);
+    baoctl(
+        &host,
+        "resume --until=record-keys",
+        0,
+        &["entries decrypted"],
+    );
     assert_eq!(
         host.shell("cat /root/seen"),
         "openbao Max open files 999 999 files 0\n"

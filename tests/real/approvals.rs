@@ -8,7 +8,7 @@ use crate::target::{MIGRATE, RESUME, ROLLBACK, SIGKILL, TestTarget, baoctl, soon
 
 const FIRST: &str = "openbao-0";
 const PAUSE: &str = "[pause: {name: board, question: Has the change board agreed?}]";
-const DIRECT: &str = "extends: migrate-raft-direct\n";
+const DIRECT: &str = "extends: migrate-raft\n";
 const SLOW: &str = "[sh, -c, 'touch began; sleep 60']";
 
 /// Writes a file of hooks, and returns the flag that names it.
@@ -34,15 +34,18 @@ fn route_that_lacks_the_step_of_a_hook_is_refused() {
     fs::write(&seal, format!("seal \"static\" {{\n{options}\n}}\n")).unwrap();
     let target = TestTarget::with_source(&["--entries=50", "--seal", seal.to_str().unwrap()]);
     let program = "[command: {title: tell, run: ['true'], impact: read}]";
-    for (step, hook) in [("restore", PAUSE), ("init", program), ("leader", PAUSE)] {
+    for (step, hook, lacks) in [
+        ("restore", PAUSE, "would approve nothing"),
+        ("seed", program, "`migrate-raft` has no step `seed`"),
+        ("leader", PAUSE, "`migrate-raft` has no step `leader`"),
+    ] {
         let hooks = write_hooks(&target, &format!("before: {{{step}: {hook}}}"));
-        let lacks = format!("`migrate-raft-direct` has no step `{step}`");
         for command in [migrate(&[&hooks]), vec!["check", &hooks]] {
-            target.run(&command).expect_code(2).expect_words(&[&lacks]);
+            target.run(&command).expect_code(2).expect_words(&[lacks]);
         }
         assert!(!target.journal().exists());
     }
-    // Only the route that the seal chooses has this step.
+    // The earlier name of `init`.
     let hooks = write_hooks(&target, &format!("before: {{migrate: {PAUSE}}}"));
     target.run(&["check", &hooks]).expect_code(0);
     let planned = target.run(&["migrate-raft", "--dry-run", &hooks]);
@@ -60,13 +63,11 @@ fn approval_that_is_added_to_an_open_run_without_its_step_refuses_the_resume() {
     };
     let hooks = with_pause("");
     target
-        .run(&migrate(&[&hooks, "--until=backup"]))
+        .run(&migrate(&[&hooks, "--until=snapshot"]))
         .expect_code(0);
-    with_pause(&format!("restore: {PAUSE}"));
+    with_pause(&format!("seed: {PAUSE}"));
     let refused = target.run(&RESUME);
-    refused
-        .expect_code(2)
-        .expect_words(&["has no step `restore`"]);
+    refused.expect_code(2).expect_words(&["has no step `seed`"]);
     with_pause("");
     target.run(&RESUME).expect_code(0);
 }
@@ -98,7 +99,10 @@ fn printed_command_for_another_route_asks_for_the_approval() {
         &json!({}),
     );
     assert_eq!(made, 200);
-    let hooks = write_hooks(&target, &format!("before: {{outage: {PAUSE}}}"));
+    let hooks = write_hooks(
+        &target,
+        &format!("extends: operator-migrate\nbefore: {{outage: {PAUSE}}}"),
+    );
     let refused = target.run(&migrate(&[&hooks, "--json"]));
     let failed = refused.expect_code(5).events().pop().unwrap();
     let next = failed["next"][0].as_str().unwrap();
@@ -125,7 +129,7 @@ fn source_serves_before_the_undo_of_a_hook_in_the_outage() {
     let hook = format!("{{title: tell, run: ['false'], impact: change, undo: {undo}}}");
     let hooks = write_hooks(
         &target,
-        &format!("{DIRECT}after: {{switch: [command: {hook}]}}"),
+        &format!("{DIRECT}after: {{apply: [command: {hook}]}}"),
     );
     assert_source_serves_first(&target, &migrate(&[&hooks]), 10);
 }
@@ -143,7 +147,7 @@ fn full_source_that_needs_the_undo_of_a_hook_gets_a_second_try() {
     );
     let hooks = write_hooks(
         &target,
-        &format!("{DIRECT}after: {{switch: [command: {hook}]}}"),
+        &format!("{DIRECT}after: {{apply: [command: {hook}]}}"),
     );
     target.run(&migrate(&[&hooks])).expect_code(10);
     target.assert_data(FIRST);
@@ -156,7 +160,7 @@ fn rollback_serves_clients_while_the_hook_of_a_killed_run_hangs() {
     let hook = format!("{{title: tell, run: {run}, impact: change, undo: [touch, undone]}}");
     let hooks = write_hooks(
         &target,
-        &format!("{DIRECT}after: {{switch: [command: {hook}]}}"),
+        &format!("{DIRECT}after: {{apply: [command: {hook}]}}"),
     );
     let running = target.start(&migrate(&[&hooks]));
     soon("the hook", || target.path("began").exists());
@@ -176,10 +180,10 @@ fn check_of_a_hook_that_hangs_ends_at_max_outage() {
     let hook = format!("{{title: tell, run: ['true'], impact: change, check: {SLOW}}}");
     let hooks = write_hooks(
         &target,
-        &format!("{DIRECT}after: {{switch: [command: {hook}]}}"),
+        &format!("{DIRECT}after: {{apply: [command: {hook}]}}"),
     );
     target
-        .run(&migrate(&[&hooks, "--until=test-keys"]))
+        .run(&migrate(&[&hooks, "--until=record-keys"]))
         .expect_code(0);
     let ended = target.run(&[&RESUME[..], &["--max-outage=20s"]].concat());
     ended.expect_words(&["--max-outage", "Rolling back"]);

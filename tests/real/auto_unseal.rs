@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::exact::call;
 use crate::seals::{Seal, with_writer};
 use crate::target::{
-    MIGRATE, RESUME, ROLLBACK, SIGKILL, TestTarget, assert_back, assert_compared,
+    BY_RESTORE, MIGRATE, RESUME, ROLLBACK, SIGKILL, TestTarget, assert_back, assert_compared,
     assert_compared_on, assert_whole, signal, soon, wait,
 };
 
@@ -41,9 +41,9 @@ fn assert_no_outage(target: &TestTarget) {
 fn kill_everywhere(seal: &Seal) {
     let target = seal.source();
     for (step, action) in [
-        ("switch", "write-migration-lock"),
-        ("switch", "switch-to-raft"),
-        ("migrate", "write-store"),
+        ("apply", "write-migration-lock"),
+        ("apply", "switch-to-raft"),
+        ("init", "write-store"),
     ] {
         with_writer(&target, || {
             let mut run = target.start(&MIGRATE);
@@ -57,18 +57,19 @@ fn kill_everywhere(seal: &Seal) {
     let summary = with_writer(&target, || {
         let mut command = &MIGRATE[..];
         for step in [
-            "backup",
-            "test-keys",
-            "switch",
-            "migrate",
+            "snapshot",
+            "record-keys",
+            "apply",
+            "init",
             "",
             "join",
             "unseal",
+            "restore",
             "verify",
         ] {
             let mut run = target.start(command);
             match step {
-                "" => run.until_action("migrate", "replace-source"),
+                "" => run.until_action("init", "replace-source"),
                 _ => run.until_step(step),
             }
             std::thread::sleep(std::time::Duration::from_millis(20));
@@ -106,10 +107,9 @@ fn kms_source_moves_with_its_seal_and_2_7_names_the_missing_plugin() {
     let seal = Seal::kms();
     let target = seal.source();
     let output = target.run(&with(&MIGRATE, &["-vv"]));
-    output.expect_code(0).expect_words(&[
-        "using the runbook migrate-raft-direct",
-        "0 missing, 0 unexplained",
-    ]);
+    output
+        .expect_code(0)
+        .expect_words(&["0 missing, 0 unexplained"]);
     seal.assert_hidden(&target, &(output.out + &output.err));
     target.assert_data("openbao-2");
     target
@@ -149,7 +149,7 @@ fn wrong_seal_key_is_refused_before_the_outage() {
     target.run(&MIGRATE).expect_code(1).expect_words(&words);
     fs::write(&key, &seal.credential).unwrap();
     target
-        .run(&with(&RESUME, &["--until=test-keys"]))
+        .run(&with(&RESUME, &["--until=record-keys"]))
         .expect_code(0);
     fs::write(&key, [7; 32]).unwrap();
     target.run(&RESUME).expect_code(1).expect_words(&words);
@@ -174,7 +174,7 @@ fn seal_that_is_down_after_the_trial_is_refused_before_the_outage() {
     let seal = Seal::transit();
     let target = seal.source();
     target
-        .run(&with(&MIGRATE, &["--until=test-keys"]))
+        .run(&with(&MIGRATE, &["--until=record-keys"]))
         .expect_code(0);
     call(&seal.server, "POST", "unseal/keys/bao/rotate", &json!({}));
     call(&seal.server, "PUT", "sys/seal", &json!({}));
@@ -221,7 +221,7 @@ fn seal_that_breaks_in_the_outage_leaves_a_rollback_without_loss() {
     let (target, key) = (seal.source(), seal.server.path("seal.key"));
     with_writer(&target, || {
         target
-            .run(&with(&MIGRATE, &["--until=switch"]))
+            .run(&with(&MIGRATE, &["--until=apply"]))
             .expect_code(9);
         fs::write(&key, [7; 32]).unwrap();
         let output = target.run(&RESUME);
@@ -251,7 +251,7 @@ fn source_without_a_token_moves_and_says_what_was_left_out() {
             .expect_words(&["there is no token", "add --accept keys-token"]);
         target.run(&["check", "--accept=keys-token"]).expect_code(0);
         target
-            .run(&with(&MIGRATE, &["--until=switch"]))
+            .run(&with(&MIGRATE, &["--until=apply"]))
             .expect_code(9);
         target.run(&ROLLBACK).expect_code(0);
         let output = target.run(&MIGRATE);
@@ -301,9 +301,9 @@ fn stopped_source_is_rescued_on_2_7() {
 fn runbook_with_a_temporary_cluster_is_refused_and_operator_migrate_works() {
     let seal = Seal::of_file();
     let target = seal.source();
-    let fast = with(&MIGRATE, &["--runbook=migrate-raft-fast"]);
+    let by_restore = with(&MIGRATE, &[BY_RESTORE]);
     target
-        .run(&fast)
+        .run(&by_restore)
         .expect_code(5)
         .expect_words(&["this runbook needs unseal shares"]);
     let offline = with(&MIGRATE, &["--runbook=operator-migrate", "--json"]);

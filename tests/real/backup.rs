@@ -20,7 +20,7 @@ fn backup_removes_only_its_own_snapshots_and_no_verified_one_for_an_unverified()
     run(&[])
         .expect_code(5)
         .expect_words(&["baoctl migrate-raft"]);
-    let direct = ["--runbook=migrate-raft-direct", "--voters=1"];
+    let direct = ["--voters=1"];
     target.run(&[&MIGRATE[..], &direct].concat()).expect_code(0);
     run(&["--dry-run"]).expect_code(0);
     for wrong in ["--keep=0", "--schedule", "--fetch", "--repo=."] {

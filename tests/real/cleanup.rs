@@ -50,7 +50,7 @@ fn cleanup_is_refused_before_the_grace_period_and_while_a_member_is_down() {
 
 #[test]
 fn cleanup_removes_exactly_what_its_dry_run_lists() {
-    let target = TestTarget::migrated("finish");
+    let target = TestTarget::migrated("land");
     let data = target.work().join("nodes/openbao-0/data");
     std::fs::write(data.join("core/notes.txt"), "mine").unwrap();
     let raft = wait(target.platform().volume("openbao-0")).unwrap();
@@ -133,7 +133,7 @@ pub fn restore_beside_the_lock(target: &TestTarget) {
 
 #[test]
 fn full_migration_lock_outlasts_a_repair_and_a_restore() {
-    let target = TestTarget::migrated("finish");
+    let target = TestTarget::migrated("land");
     target.run(&CLEANUP).expect_code(0);
     restore_beside_the_lock(&target);
     crate::traps::assert_no_file_server_starts(&target);

@@ -24,7 +24,7 @@ fn add_mount(target: &TestTarget, namespace: &str, name: &str) {
 
 /// Moves the data to one voter, and stops before the comparison.
 fn move_and_serve(target: &TestTarget) {
-    let route = ["--runbook=migrate-raft-direct", "--voters=1"];
+    let route = ["--voters=1"];
     let until = ["--until=unseal"];
     let output = target.run(&[&MIGRATE[..], &route, &until].concat());
     output.expect_code(0);

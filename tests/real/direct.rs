@@ -19,7 +19,7 @@ use crate::target::{
 };
 use crate::work;
 
-const DIRECT: &str = "migrate-raft-direct";
+const DIRECT: &str = "migrate-raft";
 const SINGLE: [&str; 5] = ["--json", "--runbook", DIRECT, "--voters", "1"];
 const ETCDCTL: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
@@ -118,7 +118,7 @@ fn raft_log_of_an_earlier_attempt_does_not_change_the_written_store() {
         .expect_code(0);
 
     target
-        .run(&[&MIGRATE[..], &SINGLE, &["--until=switch"]].concat())
+        .run(&[&MIGRATE[..], &SINGLE, &["--until=apply"]].concat())
         .expect_code(9);
     let data = target.work().join("nodes/openbao-0/data");
     let mut logs = fs::read_dir(&data)
@@ -149,7 +149,7 @@ fn store_that_served_while_the_run_was_dead_is_not_replaced() {
             "--runbook",
             runbook,
             "--voters=1",
-            "--until=migrate",
+            "--until=init",
             "--keys-file",
             &keys,
         ];
@@ -198,9 +198,11 @@ fn server_that_does_not_read_a_written_store_is_sent_to_another_runbook_before_t
     esac"#;
     let target = wrapped_source(&work::bao(), ignores_store, &[]);
     let output = target.run(&[&MIGRATE[..], &SINGLE[1..]].concat());
-    output
-        .expect_code(1)
-        .expect_words(&["finds no data in it", "--runbook operator-migrate"]);
+    output.expect_code(1).expect_words(&[
+        "finds no data in it",
+        "--runbook migrate-by-restore",
+        "--runbook operator-migrate",
+    ]);
     target.assert_data("openbao-0");
     target.run(&ROLLBACK).expect_code(0);
     assert_back(&target);
@@ -208,15 +210,15 @@ fn server_that_does_not_read_a_written_store_is_sent_to_another_runbook_before_t
     assert_compared_on(&target.run(&[&MIGRATE[..], &offline].concat()).summary(), 1);
 }
 
-/// The nine steps restart their scratch node after its restore, in place of waiting for its seal.
+/// A run with a temporary cluster restarts its scratch node after its restore, in place of waiting for its seal.
 #[test]
 fn trial_starts_one_server_on_a_written_store_or_restarts_one_after_its_restore() {
     let note_start = r#"case "$2" in *scratch*)
         if [ -e "$(dirname "${2#*=}")/data/vault.db" ]; then echo data; else echo empty; fi >>"$0.starts";;
     esac"#;
-    for (runbook, starts) in [(DIRECT, "data\n"), ("migrate-raft", "empty\ndata\n")] {
+    for (runbook, starts) in [(DIRECT, "data\n"), ("migrate-by-restore", "empty\ndata\n")] {
         let target = wrapped_source(&work::bao(), note_start, &[]);
-        let events = target.migrate(runbook, "test-keys").events();
+        let events = target.migrate(runbook, "record-keys").events();
         let noted = fs::read_to_string(target.path("bao.starts")).unwrap();
         assert_eq!(noted, starts, "{runbook}");
         let is_decrypted = |it: &Value| {
@@ -231,7 +233,7 @@ fn trial_starts_one_server_on_a_written_store_or_restarts_one_after_its_restore(
 #[test]
 fn each_pass_over_the_data_has_a_total() {
     let target = TestTarget::with_source(&["--entries=50"]);
-    let events = target.migrate(DIRECT, "migrate").events();
+    let events = target.migrate(DIRECT, "init").events();
     for action in [
         "back-up",
         "trial-restore",
@@ -263,7 +265,7 @@ fn follower_joins_while_the_one_before_it_hangs() {
 #[test]
 fn full_cluster_on_a_written_store_serves_after_its_data_was_removed() {
     let target = TestTarget::with_source(&["--entries=1500"]);
-    assert_compared(&target.migrate(DIRECT, "finish").summary());
+    assert_compared(&target.migrate(DIRECT, "land").summary());
     target.assert_data(&target.leader());
     call(&target, "DELETE", "sys/mounts/secret", &Value::Null);
     call(&target, "POST", "legacy/later", &json!({"v": 1}));

@@ -7,7 +7,7 @@ use baoctl_platform::prelude::*;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::target::{RESUME, Running, TestTarget, assert_whole, signal, soon, wait};
+use crate::target::{BY_RESTORE, RESUME, Running, TestTarget, assert_whole, signal, soon, wait};
 
 const STOP: i32 = Signal::STOP.as_raw();
 const CONTINUE: i32 = Signal::CONT.as_raw();
@@ -43,12 +43,12 @@ fn assert_finishes(mut run: Running) {
 #[test]
 fn full_run_finishes_with_a_paused_leader_in_each_step() {
     let target = TestTarget::new();
-    let mut run = target.start(&["rehearse", "--entries", "200"]);
+    let mut run = target.start(&["rehearse", "--entries", "200", BY_RESTORE]);
     // No other member votes yet.
     for (step, action) in [
-        ("backup", "preflight"),
-        ("test-keys", "read-keys"),
-        ("switch", "preview-switch"),
+        ("snapshot", "preflight"),
+        ("record-keys", "read-keys"),
+        ("apply", "preview-switch"),
         ("init", "init"),
         ("join", "join"),
         ("unseal", "unseal"),
@@ -76,7 +76,7 @@ fn full_run_finishes_with_a_paused_leader_in_each_step() {
         ("restore", "return-unseal-key"),
         ("verify", "compare-configuration"),
         ("verify", "compare-entries"),
-        ("finish", "resume-automation"),
+        ("land", "resume-automation"),
     ] {
         run.until_action(step, action);
         depose_leader(&target, &run);
@@ -108,7 +108,7 @@ fn full_comparison_is_repeated_with_the_next_leader() {
 /// The deposed leader seals itself, and the others keep the temporary data.
 #[test]
 fn full_restore_is_repeated_if_its_leader_is_deposed() {
-    let target = TestTarget::until("unseal", &[]);
+    let target = TestTarget::until("unseal", &[BY_RESTORE]);
     let leader = target.leader();
     let pid = target.pid(&leader);
     let mut run = target.start(&RESUME);

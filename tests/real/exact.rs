@@ -110,7 +110,7 @@ fn lost_secrets_fail_the_run_and_deleted_ones_are_reported_by_mount() {
 #[test]
 fn any_dropped_or_altered_entry_of_a_migrated_store_is_named() {
     let target = wrapped_source(&work::bao(), "", &[]);
-    let switch = [&MIGRATE[..], &OFFLINE, &["--until", "switch"]].concat();
+    let switch = [&MIGRATE[..], &OFFLINE, &["--until", "apply"]].concat();
     target.run(&switch).expect_code(9);
     let data = target.work().join("nodes/openbao-0/data");
     let paths = files(&data).into_keys();

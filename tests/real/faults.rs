@@ -4,7 +4,7 @@
 use std::net::TcpListener;
 
 use crate::target::{
-    CommandOutput, MIGRATE, RESUME, ROLLBACK, TestTarget, assert_whole, baoctl, wait,
+    BY_RESTORE, CommandOutput, MIGRATE, RESUME, ROLLBACK, TestTarget, assert_whole, baoctl, wait,
 };
 use baoctl_bao::{Health, Node};
 use secrecy::ExposeSecret;
@@ -34,7 +34,7 @@ fn wrong_unseal_key_stops_the_migration_before_the_outage() {
     });
     let output = target.run(&MIGRATE);
     output.expect_code(1).expect_words(&[
-        "test-keys: trial-restore: scratch refuses the unseal key",
+        "record-keys: trial-restore: scratch refuses the unseal key",
         "the source serves as before",
         "baoctl resume --work-dir",
     ]);
@@ -53,13 +53,13 @@ fn run_of(target: &TestTarget) -> String {
 /// A refused command keeps the last run's journal in place. A dry run refuses the same commands.
 #[test]
 fn new_migration_archives_the_journal_of_the_previous_run() {
-    let target = TestTarget::migrated("backup");
+    let target = TestTarget::migrated("snapshot");
     let journal = std::fs::read(target.journal()).unwrap();
     let run = run_of(&target);
     for (range, words) in [
-        (&["--from", "switch"][..], "--from backup, or without"),
+        (&["--from", "apply"][..], "--from snapshot, or without"),
         (
-            &["--from", "switch", "--until", "backup"],
+            &["--from", "apply", "--until", "snapshot"],
             "there is nothing to run",
         ),
         (&["--keys-file", "gone.json"], "gone.json"),
@@ -72,7 +72,7 @@ fn new_migration_archives_the_journal_of_the_previous_run() {
     target
         .run(&["resume", "--from", "init"])
         .expect_code(2)
-        .expect_words(&["test-keys"]);
+        .expect_words(&["record-keys"]);
     let dry = target.run(&[&MIGRATE[..], &["--dry-run"]].concat());
     dry.expect_code(0)
         .expect_words(&[&run, "`baoctl resume", "A new run archives its journal"]);
@@ -81,8 +81,8 @@ fn new_migration_archives_the_journal_of_the_previous_run() {
     let kept = target
         .journal()
         .with_file_name(format!("journal-{run}.jsonl"));
-    let output = target.migrate("migrate-raft", "backup");
-    output.expect_words(&[&run, "reached step backup", kept.to_str().unwrap()]);
+    let output = target.migrate("migrate-raft", "snapshot");
+    output.expect_words(&[&run, "reached step snapshot", kept.to_str().unwrap()]);
     assert_eq!(std::fs::read(kept).unwrap(), journal);
     assert_ne!(run_of(&target), run);
 
@@ -102,7 +102,7 @@ fn new_migration_archives_the_journal_of_the_previous_run() {
 
 #[test]
 fn damaged_snapshot_is_converted_again_from_the_data_directory() {
-    let target = TestTarget::until("unseal", &[]);
+    let target = TestTarget::until("apply", &[]);
     let archive = target.work().join("run/final.snap");
     let mut bytes = std::fs::read(&archive).unwrap();
     let middle = bytes.len() / 2;
@@ -149,7 +149,7 @@ fn disk_that_is_full_stops_the_migration_before_the_outage() {
         &target,
         r#"
         mount -t tmpfs -o size=100m tmpfs "$WORK/run"
-        "$BAOCTL" migrate-raft --platform local --work-dir "$WORK" --yes --until test-keys
+        "$BAOCTL" migrate-raft --platform local --work-dir "$WORK" --yes --until record-keys
         head -c 200000000 /dev/zero > "$WORK/run/filler" 2>/dev/null || true
         truncate -s -200000 "$WORK/run/filler"
         "$BAOCTL" resume --work-dir "$WORK" --yes --confirm-outage local || echo "exit code $?"
@@ -172,7 +172,7 @@ fn disk_that_is_full_in_the_outage_lets_a_rollback_serve_the_source() {
         r#"
         mkdir -p "$WORK/run" && mount -t tmpfs -o size=100m tmpfs "$WORK/run"
         consent="--work-dir $WORK --yes --confirm-outage local"
-        "$BAOCTL" migrate-raft --platform local --voters 1 $consent --until init || echo "exit code $?"
+        "$BAOCTL" migrate-raft --platform local --voters 1 $consent --until apply || echo "exit code $?"
         head -c 200000000 /dev/zero > "$WORK/run/filler" 2>/dev/null || true
         "$BAOCTL" rollback $consent
         "#,
@@ -184,7 +184,7 @@ fn disk_that_is_full_in_the_outage_lets_a_rollback_serve_the_source() {
 #[test]
 fn journal_that_is_damaged_or_gone_in_the_outage_leaves_a_printed_way_out() {
     let target = TestTarget::with_source(&["--entries=50", "--voters=1"]);
-    let until = ["--voters=1", "--until=init"];
+    let until = ["--voters=1", "--until=init", BY_RESTORE];
     target.run(&[&MIGRATE[..], &until].concat()).expect_code(9);
     let expect_way = |words: &str| {
         let commands: [&[&str]; 4] = [&["check"], &MIGRATE, &ROLLBACK, &RESUME];
@@ -218,9 +218,9 @@ fn journal_that_is_damaged_or_gone_in_the_outage_leaves_a_printed_way_out() {
 #[test]
 fn journal_that_vanishes_during_the_run_is_written_again() {
     let target = TestTarget::with_source(&["--entries", "50"]);
-    let route = ["--runbook=migrate-raft-direct", "--voters=1"];
+    let route = ["--voters=1"];
     let mut running = target.start(&[&MIGRATE[..], &route].concat());
-    running.until_step("migrate");
+    running.until_step("init");
     std::fs::remove_file(target.journal()).unwrap();
     assert_eq!(running.end(), 0);
     let rollback = [&ROLLBACK[..], &["--lose-writes"]].concat();
@@ -243,7 +243,7 @@ fn volume_that_is_full_stops_the_direct_route_before_the_outage() {
         trap 'kill $(sed "s/.*\"pid\": *\([0-9]*\).*/\1/;t;d" "$WORK"/nodes/*/process.json)' EXIT
         data="$WORK/nodes/openbao-0/data"
         cp -a "$data" "$WORK/copy" && mount -t tmpfs -o size=100m tmpfs "$data" && cp -a "$WORK/copy/." "$data"
-        run migrate-raft --runbook=migrate-raft-direct --voters=1 --yes --until test-keys
+        run migrate-raft --voters=1 --yes --until record-keys
         mount --options-mode=ignore -o remount,size=10m "$data"
         run resume --yes --confirm-outage local || echo "exit code $?"
         mount --options-mode=ignore -o remount,size=100m "$data"
@@ -276,7 +276,7 @@ fn port_in_use_stops_the_migration_before_the_outage() {
     drop(taken);
 
     let mut until = MIGRATE.to_vec();
-    until.extend(["--until", "test-keys"]);
+    until.extend(["--until", "record-keys"]);
     target.run(&until).expect_code(0);
     let taken = TcpListener::bind(address).unwrap();
     target
@@ -312,19 +312,19 @@ fn missing_bao_program_is_an_error_that_says_how_to_get_it() {
 fn resume_refuses_an_edited_runbook_and_shows_the_difference() {
     let target = TestTarget::with_source(&["--entries", "50"]);
     let book = target.path("own.yaml");
-    let text = include_str!("../../runbooks/migrate-raft-fast.yaml");
+    let text = include_str!("../../runbooks/migrate-raft.yaml");
     std::fs::write(&book, text).unwrap();
     let mut args = MIGRATE.to_vec();
     let book_arg = book.to_str().unwrap();
-    args.extend(["--runbook", book_arg, "--until", "test-keys"]);
+    args.extend(["--runbook", book_arg, "--until", "record-keys"]);
     target.run(&args).expect_code(0);
     let edited = text.replace("Seal the source", "Seal it");
     assert_ne!(edited, text);
     std::fs::write(&book, edited).unwrap();
     target.run(&RESUME).expect_code(5).expect_words(&[
         "was edited",
-        "- title: Seal the source",
-        "+ title: Seal it",
+        "- title: \"Seal the source",
+        "+ title: \"Seal it",
         "baoctl resume --accept-changed-runbook",
     ]);
     assert_serves(&target);
@@ -337,7 +337,7 @@ fn resume_refuses_an_edited_runbook_and_shows_the_difference() {
 fn second_process_is_refused_and_names_the_running_one() {
     let target = TestTarget::new();
     let mut first = target.start(&["rehearse", "--entries", "100"]);
-    first.until_step("test-keys");
+    first.until_step("record-keys");
     let words = ["baoctl status"];
     target.run(&RESUME).expect_code(6).expect_words(&words);
     target.run(&MIGRATE).expect_code(6).expect_words(&words);
@@ -366,7 +366,7 @@ fn second_process_is_refused_and_names_the_running_one() {
 
 #[test]
 fn full_run_stopped_by_a_signal_can_be_resumed() {
-    for (step, number, code) in [("switch", 15, 143), ("unseal", 2, 130)] {
+    for (step, number, code) in [("apply", 15, 143), ("unseal", 2, 130)] {
         let target = TestTarget::new();
         let mut run = target.start(&["rehearse", "--entries", "100"]);
         run.until_step(step);
@@ -464,7 +464,7 @@ fn keys_are_read_from_a_command_or_a_file_descriptor() {
     target.run(&args).expect_words(&[again]);
     let begin = [
         &MIGRATE[..],
-        &["--keys-command", &right, "--until", "test-keys"],
+        &["--keys-command", &right, "--until", "record-keys"],
     ];
     target.run(&begin.concat()).expect_code(0);
     target

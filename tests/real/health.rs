@@ -46,13 +46,7 @@ fn expect_entries_need_a_flag(target: &TestTarget, token: &str) {
 fn check_tells_a_healthy_cluster_from_wrong_keys_a_lost_member_and_a_lost_quorum() {
     let target = TestTarget::with_source(&["--entries", "30"]);
     target
-        .run(
-            &[
-                &MIGRATE[..],
-                &["--runbook=migrate-raft-direct", "--standby-reads"],
-            ]
-            .concat(),
-        )
+        .run(&[&MIGRATE[..], &["--standby-reads"]].concat())
         .expect_code(0)
         .expect_words(&["addresses that answer: listener http://127.0.0.1:"]);
     let run_files = || files(target.journal().parent().unwrap());
@@ -131,7 +125,7 @@ fn check_tells_a_healthy_cluster_from_wrong_keys_a_lost_member_and_a_lost_quorum
 #[test]
 fn new_cluster_in_place_of_that_of_the_runs_is_not_called_healthy() {
     let target = TestTarget::with_source(&["--entries", "30"]);
-    let flags = ["--runbook=migrate-raft-direct", "--voters=1"];
+    let flags = ["--voters=1"];
     target.run(&[&MIGRATE[..], &flags].concat()).expect_code(0);
     target
         .run(&["cleanup", "--yes", "--grace=0s", "--confirm-outage=local"])

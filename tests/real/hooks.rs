@@ -37,7 +37,7 @@ fn example_guards_the_migration_and_its_rollback() {
     let early = run(
         &target,
         &MIGRATE,
-        &["--runbook", &own.file(), "--until=test-keys"],
+        &["--runbook", &own.file(), "--until=record-keys"],
     );
     let events = early.expect_code(0).events();
     let reached = events.iter().find(|it| it["event"] == "reached").unwrap();
@@ -136,7 +136,7 @@ fn failure_in_the_outage_says_whether_clients_are_down() {
     let (target, own) = source();
     let text = fs::read_to_string(own.file()).unwrap();
     let cold =
-        "  switch:\n    - command: {title: cold copy, run: ['false'], impact: read}\n  verify:";
+        "  apply:\n    - command: {title: cold copy, run: ['false'], impact: read}\n  verify:";
     fs::write(own.file(), text.replace("  verify:", cold)).unwrap();
     let flags = ["--runbook", &own.file(), "--voters=1", "--approve=sign-off"];
     expect_failure(&run(&target, &MIGRATE, &flags), 10, "rolled-back");
@@ -166,10 +166,10 @@ fn failure_in_the_outage_says_whether_clients_are_down() {
 #[test]
 fn missing_programs_keep_no_client_waiting() {
     let (target, own) = source();
-    let flags = ["--runbook", &own.file(), "--voters=1", "--until=switch"];
+    let flags = ["--runbook", &own.file(), "--voters=1", "--until=apply"];
     run(&target, &MIGRATE, &flags).expect_code(9);
     fs::remove_file(target.path("team/page.sh")).unwrap();
-    run(&target, &RESUME, &["--until=unseal"]).expect_code(0);
+    run(&target, &RESUME, &["--until=restore"]).expect_code(0);
     target.assert_data("openbao-0");
     let refused = run(&target, &RESUME, &["--approve=sign-off"]);
     expect_failure(&refused, 1, "changed");
@@ -200,7 +200,7 @@ fn same_file_serves_an_upgrade() {
     crate::rolling::install(&target, "2.7.2");
     let upgrade = ["upgrade", "--to=2.7.2", "--runbook", &own.file()];
     let words = [
-        "`extends: migrate-raft-direct` is for another command",
+        "`extends: migrate-raft` is for another command",
         "`upgrade` has no step `verify`",
     ];
     crate::rolling::run(&target, &upgrade)

@@ -106,7 +106,7 @@ fn plain_keys_with_a_revoked_token_and_a_packed_copy_move_a_server() {
     let copy = TestTarget::new();
     let rehearse = format!(
         "echo x >{data}/sys/._token; tar -czf data.tgz {data}; rm -r {data}/old
-         baoctl rehearse --data-dir data.tgz --keys-command 'cat init.txt' --until test-keys --work-dir {}",
+         baoctl rehearse --data-dir data.tgz --keys-command 'cat init.txt' --until record-keys --work-dir {}",
         copy.work().display()
     );
     check(
@@ -123,7 +123,7 @@ fn plain_keys_with_a_revoked_token_and_a_packed_copy_move_a_server() {
     // The process that resumes in the outage cannot ask the source which token is valid.
     let answers = format!("--work-dir work --yes --confirm-outage {WORD}");
     let start =
-        format!("baoctl migrate-raft --voters 1 --keys-file init.txt --until switch {answers}");
+        format!("baoctl migrate-raft --voters 1 --keys-file init.txt --until apply {answers}");
     check(&start, 9, &["init.txt; the token of"]);
     check(
         &format!("baoctl resume {answers}"),

@@ -130,7 +130,7 @@ impl KeylessSource {
 #[test]
 fn wrong_share_and_escape_change_nothing() {
     let source = KeylessSource::new();
-    let direct = ["migrate-raft", "--runbook=migrate-raft-direct"];
+    let direct = ["migrate-raft"];
     let mut session = source.start(&direct);
     let at = session.expect(0, "baoctl needs 3 of 5 unseal shares and a token.");
     let at = session.choose(at, KEYS, "type them now");
@@ -183,8 +183,7 @@ fn dry_run_asks_for_a_file_of_keys_and_ends_with_one_screen() {
     let at = session.reply(at, "File with the keys", "missing");
     let at = session.expect(at, "cannot open that file");
     let at = session.reply(at, "File with the keys", "~/my keys");
-    let at = session.choose(at, "Which route?", "migrate-raft ");
-    let at = session.expect(at, "/my keys' --runbook migrate-raft");
+    let at = session.expect(at, "/my keys'");
     session.expect(at, "leave out --dry-run");
     assert_eq!(session.end(), 0);
     let screen = session.assert_fits("dry run: nothing was changed", "leave out --dry-run");
@@ -205,26 +204,15 @@ fn nine_steps_with_typed_keys_are_resumed_and_each_screen_fits() {
     let mut first = source.start(&["migrate-raft"]);
     let at = first.choose(0, KEYS, "type them now");
     let at = source.type_keys(&mut first, at, shares);
-    let at = first.choose(at, "Which route?", "migrate-raft ");
-    let at = first.expect(at, "--ask-keys --runbook migrate-raft\r");
+    let at = first.expect(at, "--ask-keys\r");
     let at = first.reply(at, "[y/N]", "y");
     let at = first.expect(at, "Type local to confirm");
-    let plan = first.assert_fits("migrate-raft, live", "for a shorter outage");
-    for word in [
-        "Snapshot",
-        "Record keys",
-        "Apply",
-        "Init",
-        "Join",
-        "Unseal",
-        "Restore",
-        "Verify",
-        "Land",
-    ] {
-        assert!(plan.contains(&format!("  {word}")), "no {word} in\n{plan}");
+    let plan = first.assert_fits("migrate-raft, live", "The outage ends in step");
+    for word in "snapshot record-keys apply init join unseal restore verify land".split(' ') {
+        assert!(plan.contains(&format!(" {word} ")), "no {word} in\n{plan}");
     }
-    assert!(plan.contains("The outage ends in step restore"), "{plan}");
-    let consent = first.assert_fits("? switch", "Type local to confirm");
+    assert!(plan.contains("The outage ends in step init"), "{plan}");
+    let consent = first.assert_fits("? apply", "Type local to confirm");
     assert!(
         !consent.contains("release-reads") && consent.contains("of the checks"),
         "{consent}"
@@ -240,13 +228,13 @@ fn nine_steps_with_typed_keys_are_resumed_and_each_screen_fits() {
     let at = second.choose(0, KEYS, "type them now");
     let at = source.type_keys(&mut second, at, shares);
     let at = second.expect(at, "Type local to confirm");
-    let consent = second.assert_fits("? switch", "Type local to confirm");
+    let consent = second.assert_fits("? apply", "Type local to confirm");
     assert!(consent.contains("warning of data-leases"), "{consent}");
     second.answer("local");
     second.expect(at, "report.md");
     assert_eq!(second.end(), 0);
     println!("{}", second.transcript());
-    let steps = second.assert_fits("outage started", "9/9 finish");
+    let steps = second.assert_fits("outage started", "9/9 land");
     assert_eq!(steps.matches("4/9 init").count(), 1, "{steps}");
     let summary = second.assert_fits("Done: ", "report.md");
     assert!(summary.contains("0 missing, 0 unexplained"), "{summary}");

@@ -24,7 +24,7 @@ use crate::work::bao;
 
 const FIRST: &str = "openbao-0";
 const NAMESPACES: [&str; 2] = ["", "sales/"];
-const FAST: [&str; 4] = ["--runbook", "migrate-raft-fast", "--voters", "1"];
+const SINGLE: [&str; 2] = ["--voters", "1"];
 
 /// A sealed server whose leases and rotations are due, with the systems that it acts on.
 struct Production {
@@ -42,7 +42,7 @@ impl Production {
         let audit_connections = create_audited_source(&server);
         call(&server, "PUT", "sys/namespaces/sales", &json!({}));
         if on_raft {
-            server.run(&[&MIGRATE[..], &FAST].concat()).expect_code(0);
+            server.run(&[&MIGRATE[..], &SINGLE].concat()).expect_code(0);
         }
         for namespace in NAMESPACES {
             database.mount(&server, namespace, "5s");
@@ -238,14 +238,14 @@ fn sandboxed_copy_touches_nothing_also_in_later_commands() {
     rehearsal.assert_protected(&created);
 
     rehearsal.has_landlock = false;
-    let refused = rehearsal.run(&[&MIGRATE, &FAST]);
+    let refused = rehearsal.run(&[&MIGRATE, &SINGLE]);
     refused
         .expect_code(1)
         .expect_words(&["start only in a sandbox"]);
     rehearsal.has_landlock = true;
     rehearsal.run(&[&ROLLBACK]).expect_code(0);
 
-    let migrated = rehearsal.run(&[&MIGRATE, &FAST]);
+    let migrated = rehearsal.run(&[&MIGRATE, &SINGLE]);
     rehearsal.assert_protected(&migrated);
     assert_compared_on(&migrated.summary(), 1);
     rehearsal
@@ -259,7 +259,7 @@ fn sandboxed_copy_touches_nothing_also_in_later_commands() {
 fn copy_without_a_sandbox_runs_without_the_mounts_that_reach_outside() {
     let production = Production::start(false);
     let rehearsal = Rehearsal::new(&production, false);
-    let output = rehearsal.run(&[&["rehearse", "--keep", "--data-dir", "copy"], &FAST]);
+    let output = rehearsal.run(&[&["rehearse", "--keep", "--data-dir", "copy"], &SINGLE]);
     rehearsal.assert_protected(&output);
     assert_compared_on(&output.summary(), 1);
     assert!(output.summary()["facts"]["protection"].is_string());

@@ -21,7 +21,7 @@ fn backup_has_no_file_that_an_init_script_left_in_the_data_directory() {
         fs::copy(&keys, data.join(name)).unwrap();
     }
     target
-        .run(&[&MIGRATE[..], &["--until=backup"]].concat())
+        .run(&[&MIGRATE[..], &["--until=snapshot"]].concat())
         .expect_code(0);
     let keys = target.keys(SecretName::Unseal).unwrap();
     let written = files(&target.work().join("run"));

@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use crate::target::{RESUME, SIGKILL, TestTarget, assert_whole, wait};
+use crate::target::{BY_RESTORE, RESUME, SIGKILL, TestTarget, assert_whole, wait};
 
 /// Kills a rehearsal at a random moment of `step`, which takes about `length`, and resumes it.
-fn kill_and_resume(step: &str, length: Duration) {
+fn kill_and_resume(route: &str, step: &str, length: Duration) {
     let percent = u32::try_from(uuid::Uuid::new_v4().as_u128() % 100).unwrap();
     let moment = length * percent / 100;
     println!("killed {moment:?} into {step}");
     let target = TestTarget::new();
-    let mut run = target.start(&["rehearse", "--entries", "300"]);
+    let mut run = target.start(&["rehearse", "--entries", "300", route]);
     run.until_step(step);
     std::thread::sleep(moment);
     run.signal(SIGKILL);
@@ -28,22 +28,34 @@ macro_rules! steps {
         $(
             #[test]
             fn $name() {
-                kill_and_resume($step, Duration::from_millis($millis));
+                kill_and_resume("--runbook=migrate-raft", $step, Duration::from_millis($millis));
             }
         )*
     };
 }
 
 steps! {
-    resume_after_kill_in_step_backup: "backup", 150;
-    resume_after_kill_in_step_test_keys: "test-keys", 9_000;
-    resume_after_kill_in_step_switch: "switch", 800;
-    resume_after_kill_in_step_init: "init", 1_500;
-    resume_after_kill_in_step_join: "join", 400;
-    resume_after_kill_in_step_unseal: "unseal", 10_000;
-    resume_after_kill_in_step_restore: "restore", 9_000;
+    resume_after_kill_in_step_snapshot: "snapshot", 150;
+    resume_after_kill_in_step_record_keys: "record-keys", 2_000;
+    resume_after_kill_in_step_apply: "apply", 800;
+    resume_after_kill_in_step_init: "init", 700;
+    resume_after_kill_in_step_join: "join", 1_500;
+    resume_after_kill_in_step_unseal: "unseal", 3_500;
+    resume_after_kill_in_step_restore: "restore", 600;
     resume_after_kill_in_step_verify: "verify", 6_000;
-    resume_after_kill_in_step_finish: "finish", 5;
+    resume_after_kill_in_step_land: "land", 5;
+}
+
+#[test]
+fn full_temporary_cluster_resumes_after_a_kill_in_each_of_its_steps() {
+    for (step, millis) in [
+        ("init", 1_500),
+        ("join", 400),
+        ("unseal", 5_000),
+        ("restore", 6_000),
+    ] {
+        kill_and_resume(BY_RESTORE, step, Duration::from_millis(millis));
+    }
 }
 
 /// A rehearsal that was killed while it stopped its servers reports the recorded result.
@@ -70,9 +82,10 @@ fn rehearsal_starts_its_servers_if_they_stop_before_the_comparison() {
 /// A reboot stops the servers together with the run.
 #[test]
 fn full_resume_after_reboot_between_steps_completes() {
-    for step in ["switch", "init", "join", "unseal", "restore"] {
-        println!("all killed after {step}");
-        let target = TestTarget::until(step, &[]);
+    let steps = ["apply", "init", "join", "unseal", "restore"];
+    for (route, step) in itertools::iproduct!([&[][..], &[BY_RESTORE]], steps) {
+        println!("all killed after {step} of {route:?}");
+        let target = TestTarget::until(step, route);
         wait(target.platform().kill_all()).unwrap();
         assert_whole(&target.finish());
     }
@@ -81,7 +94,7 @@ fn full_resume_after_reboot_between_steps_completes() {
 /// An old copy of the journal says that the source serves, and the new cluster does.
 #[test]
 fn status_with_an_old_journal_does_not_report_an_outage() {
-    let target = TestTarget::migrated("restore");
+    let target = TestTarget::migrated("init");
     let text = std::fs::read_to_string(target.journal()).unwrap();
     let seal = text.find(r#""kind":"seal-source""#).unwrap();
     let end = text[..seal].rfind('\n').unwrap() + 1;
@@ -101,7 +114,7 @@ fn status_with_an_old_journal_does_not_report_an_outage() {
 /// is unknown.
 #[test]
 fn outage_without_observed_end_is_reported_with_both_limits() {
-    let target = TestTarget::migrated("restore");
+    let target = TestTarget::migrated("init");
     let text = std::fs::read_to_string(target.journal()).unwrap();
     let seen = text.find("outage-ended").unwrap();
     let end = text[..seen].rfind('\n').unwrap() + 1;
@@ -111,7 +124,7 @@ fn outage_without_observed_end_is_reported_with_both_limits() {
         "outage between",
         "its end was not observed",
     ]);
-    let output = target.run(&[&RESUME[..], &["--json", "--until", "restore"]].concat());
+    let output = target.run(&[&RESUME[..], &["--json", "--until", "init"]].concat());
     output.expect_code(0);
     let events = output.events();
     let over = events.iter().find(|it| it["event"] == "outage-ended");

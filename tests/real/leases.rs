@@ -23,7 +23,7 @@ fn renew(target: &TestTarget, login: &Value, ttl: &str) {
 fn consent_counts_the_leases_that_end_within_the_estimate() {
     let (target, database) = start();
     let [short, _long] = [(); 2].map(|()| lease_login(&target, "", "1h"));
-    target.migrate("migrate-raft", "test-keys");
+    target.migrate("migrate-raft", "record-keys");
     let ask = || target.run(&["resume", "--yes"]);
     let question = ask();
     question.expect_words(&["clients are not served for about"]);
@@ -40,8 +40,8 @@ fn consent_counts_the_leases_that_end_within_the_estimate() {
 fn rollback_names_renewed_leases_and_rotated_passwords() {
     let (target, database) = start();
     let [renewed, _untouched] = [(); 2].map(|()| lease_login(&target, "", "1h"));
-    let fast = ["--runbook", "migrate-raft-fast", "--voters", "1"];
-    target.run(&[&MIGRATE[..], &fast].concat()).expect_code(0);
+    let single = ["--voters", "1"];
+    target.run(&[&MIGRATE[..], &single].concat()).expect_code(0);
     let harmless = target.run(&["rollback", "--dry-run"]);
     harmless.expect_code(0).expect_words(&["entries differ"]);
     let text = harmless.out + &harmless.err;

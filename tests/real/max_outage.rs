@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use crate::target::{MIGRATE, RESUME, SIGKILL, TestTarget, WORD, assert_compared, files, wait};
+use crate::target::{
+    BY_RESTORE, MIGRATE, RESUME, SIGKILL, TestTarget, WORD, assert_compared, files, wait,
+};
 use baoctl_bao::{Health, Node};
 use baoctl_platform::prelude::*;
 
@@ -39,7 +41,7 @@ fn migration_does_not_start_when_the_estimate_exceeds_max_outage() {
     let target = TestTarget::with_source(&["--entries", "200"]);
     let before = written(&target);
     target
-        .run(&with(&MIGRATE, &["--max-outage", "1s"]))
+        .run(&with(&MIGRATE, &[BY_RESTORE, "--max-outage", "1s"]))
         .expect_code(5)
         .expect_words(&["estimated outage", "was not started", "--max-outage TIME"]);
     assert_back(&target, &before);
@@ -65,10 +67,10 @@ fn migration_does_not_start_when_the_estimate_exceeds_max_outage() {
 #[test]
 fn full_resume_rolls_back_when_the_outage_has_exceeded_max_outage() {
     let moments = [
-        ("migrate-raft-fast", "switch", "copy-sealed-data"),
-        ("migrate-raft-fast", "init", "init"),
-        ("migrate-raft-fast", "restore", "restore"),
-        ("migrate-raft", "unseal", "await-voters"),
+        ("migrate-raft", "apply", "copy-sealed-data"),
+        ("migrate-by-restore", "init", "init"),
+        ("migrate-by-restore", "restore", "restore"),
+        ("migrate-by-restore", "unseal", "await-voters"),
     ];
     let runs = moments.map(|(book, step, action)| {
         std::thread::spawn(move || {
@@ -100,7 +102,7 @@ fn full_resume_rolls_back_when_the_outage_has_exceeded_max_outage() {
 fn hung_server_leads_to_rollback_after_max_outage() {
     let target = TestTarget::with_source(&["--entries", "200"]);
     let before = written(&target);
-    let book = ["--runbook", "migrate-raft-fast", "--max-outage", "60s"];
+    let book = [BY_RESTORE, "--max-outage", "60s"];
     let mut run = target.start(&with(&MIGRATE, &book));
     run.until_action("init", "init");
     crate::target::signal(target.pid("openbao-0"), SIGSTOP);
@@ -109,10 +111,7 @@ fn hung_server_leads_to_rollback_after_max_outage() {
     assert!(code == 10 || code == 7, "{code}");
     assert_back(&target, &before);
     // Nothing hinders the next run.
-    let output = target.run(&with(
-        &MIGRATE,
-        &["--json", "--runbook", "migrate-raft-fast"],
-    ));
+    let output = target.run(&with(&MIGRATE, &["--json"]));
     output.expect_code(0);
     assert_compared(&output.summary());
 }
@@ -121,7 +120,7 @@ fn hung_server_leads_to_rollback_after_max_outage() {
 #[test]
 fn rollback_after_max_outage_needs_confirmation_once_clients_may_have_been_served() {
     let target = TestTarget::with_source(&["--entries", "200"]);
-    let book = ["--runbook", "migrate-raft-fast"];
+    let book = [BY_RESTORE];
     let mut run = target.start(&with(&MIGRATE, &book));
     run.until_action("restore", "unseal");
     crate::target::soon("the intent to unseal with the old key", || {

@@ -11,7 +11,9 @@ use baoctl_platform::SecretName;
 use secrecy::ExposeSecret;
 use serde_json::{Value, json};
 
-use crate::target::{CommandOutput, MIGRATE, RESUME, ROLLBACK, TestTarget, assert_back, signal};
+use crate::target::{
+    BY_RESTORE, CommandOutput, MIGRATE, RESUME, ROLLBACK, TestTarget, assert_back, signal,
+};
 use crate::{pebbledb, work};
 
 const SINGLE: [&str; 5] = ["--json", "--runbook", "operator-migrate", "--voters", "1"];
@@ -113,12 +115,18 @@ fn server_that_exits_is_rolled_back_and_the_suggested_command_repeats_the_run() 
 fn suggested_faster_runbook_keeps_voters_and_keys() {
     let target = source();
     let keys = move_keys_to_file(&target);
-    let own = ["--voters", "1", "--keys-file", &keys, "--until", "switch"];
+    let own = [
+        BY_RESTORE,
+        "--voters=1",
+        "--keys-file",
+        &keys,
+        "--until=apply",
+    ];
     target.run(&[&MIGRATE[..], &own].concat()).expect_code(9);
     let failed = target.run(&[&RESUME[..], &["--json", "--max-outage", "1ms"]].concat());
     type_command(&find_next(&failed, " report "), "").expect_code(0);
     let flags = format!("{CONSENT} --json");
-    let refused = type_command(&find_next(&failed, "migrate-raft-direct"), &flags);
+    let refused = type_command(&find_next(&failed, "--max-outage 0.001s"), &flags);
     let longer = find_next(refused.expect_code(5), "TIME").replace(" TIME", " 1h");
     let summary = type_command(&longer, &flags).expect_code(0).summary();
     assert_eq!(summary["compared"], json!(["openbao-0"]));
@@ -129,7 +137,7 @@ fn plain_rollback_follows_an_unseal_that_failed() {
     let target = source();
     edit_at_start(&target, "/^cluster_addr/s/127.0.0.1/0.0.0.0/");
     let failed = target.run(&[&MIGRATE[..], &SINGLE, &["--no-rollback"]].concat());
-    failed.expect_code(9).expect_words(&["migrate: unseal: "]);
+    failed.expect_code(9).expect_words(&["init: unseal: "]);
     type_command(&find_next(&failed, " rollback "), CONSENT).expect_code(0);
     assert_back(&target);
 }
@@ -156,7 +164,7 @@ fn certificate_error_ends_the_wait_for_the_followers() {
         &target,
         &format!("/leader_api_addr/s|http://[0-9.:]*|https://{address}|"),
     );
-    let failed = target.run(&[&MIGRATE[..], &["--max-outage", "1h"]].concat());
+    let failed = target.run(&[&MIGRATE[..], &[BY_RESTORE, "--max-outage", "1h"]].concat());
     signal(leader.id().try_into().unwrap(), SIGTERM);
     leader.wait().unwrap();
     failed
@@ -169,7 +177,7 @@ fn certificate_error_ends_the_wait_for_the_followers() {
 fn status_says_that_a_source_serves_which_something_else_unsealed() {
     let target = source();
     let keys = target.keys(SecretName::Unseal).unwrap();
-    target.migrate("operator-migrate", "switch");
+    target.migrate("operator-migrate", "apply");
     let down = "clients are not served";
     target
         .run(&["status"])
@@ -192,7 +200,7 @@ fn status_says_that_a_source_serves_which_something_else_unsealed() {
 #[test]
 fn fact_that_cannot_be_decoded_is_an_error() {
     let target = source();
-    target.migrate("migrate-raft", "backup");
+    target.migrate("migrate-raft", "snapshot");
     let mut records = journal::records(&target.journal()).unwrap().into_iter();
     let Some((_, Record::Started(header))) = records.next() else {
         panic!("a journal begins with a start");

@@ -14,7 +14,7 @@ use crate::target::{MIGRATE, ROLLBACK, TestTarget, wait};
 use crate::work;
 
 const FIRST: &str = "openbao-0";
-const ROUTES: [&str; 2] = ["--runbook=migrate-raft", "--runbook=migrate-raft-direct"];
+const ROUTES: [&str; 2] = ["--runbook=migrate-by-restore", "--runbook=migrate-raft"];
 
 fn migrate(route: &str) -> Vec<&str> {
     [&MIGRATE[..], &["--voters=1", route]].concat()

@@ -186,7 +186,7 @@ impl Server {
 
     /// Moves the server to Raft, and returns a snapshot that it saved.
     fn migrate(&self) -> PathBuf {
-        let direct = ["--runbook=migrate-raft-direct", "--voters=1"];
+        let direct = ["--voters=1"];
         self.target
             .run(&[&MIGRATE[..], &direct].concat())
             .expect_code(0);

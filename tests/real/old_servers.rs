@@ -76,6 +76,6 @@ fn recovery_key_of_an_earlier_auto_unseal_does_not_fail_the_trial_restore() {
         .join("nodes/openbao-0/data/core/_recovery-key");
     fs::write(entry, baoctl_storage::data_dir::encode(&[0x0a; 64])).unwrap();
     target
-        .migrate("migrate-raft", "test-keys")
+        .migrate("migrate-raft", "record-keys")
         .expect_words(&["entries decrypted"]);
 }

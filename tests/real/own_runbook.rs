@@ -16,7 +16,7 @@ fn change_records(target: &TestTarget) -> Vec<String> {
 }
 
 fn printed(target: &TestTarget) -> String {
-    let file = target.work().join("run/commands/test-keys-5000.log");
+    let file = target.work().join("run/commands/record-keys-5000.log");
     assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o600);
     std::fs::read_to_string(file).unwrap()
 }

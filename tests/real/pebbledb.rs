@@ -83,7 +83,7 @@ fn full_pebbledb_source_survives_kills_rollback_and_a_second_migration() {
 
     // While the sealed store is converted to files.
     let mut run = target.start(&migrate);
-    run.until_action("switch", "copy-sealed-data");
+    run.until_action("apply", "copy-sealed-data");
     std::thread::sleep(Duration::from_millis(300));
     run.signal(SIGKILL);
     assert_eq!(run.end(), -SIGKILL);
@@ -242,14 +242,14 @@ fn write_to_a_source_that_others_unsealed_fails_the_run_and_survives_the_rollbac
     let (keys, token) = (target.keys(SecretName::Unseal).unwrap(), target.token());
     let action = "      - replace-source: {}\n";
     let step = "  - id: rest\n    title: The rest\n    rollback: possible\n    actions:\n";
-    let text = include_str!("../../runbooks/migrate-raft-fast.yaml");
+    let text = include_str!("../../runbooks/migrate-by-restore.yaml");
     let book = target.path("own.yaml");
     std::fs::write(&book, text.replace(action, &format!("{step}{action}"))).unwrap();
     let own = [
         "--voters=1",
         "--runbook",
         book.to_str().unwrap(),
-        "--until=switch",
+        "--until=apply",
     ];
     target.run(&[&MIGRATE[..], &own].concat()).expect_code(9);
 

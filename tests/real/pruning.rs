@@ -43,7 +43,7 @@ fn expect_success(command: &mut Command) -> String {
 #[test]
 fn job_and_backup_without_shares_keep_the_first_of_a_month_and_the_last_verified_snapshot() {
     let target = TestTarget::with_source(&["--entries", "10", "--shares=3", "--threshold=2"]);
-    let direct = ["--runbook=migrate-raft-direct", "--voters=1"];
+    let direct = ["--voters=1"];
     target.run(&[&MIGRATE[..], &direct].concat()).expect_code(0);
 
     let (saved, keys) = (target.path("saved"), target.path("token.json"));
@@ -158,7 +158,7 @@ fn job_for_s3_reads_its_upload_back_and_then_removes_only_its_own_expired_files(
         )
     };
     let target = TestTarget::with_source(&["--entries=10"]);
-    let direct = ["--runbook=migrate-raft-direct", "--voters=1"];
+    let direct = ["--voters=1"];
     target.run(&[&MIGRATE[..], &direct].concat()).expect_code(0);
     let saved = target.path("saved");
     target

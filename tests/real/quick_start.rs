@@ -22,7 +22,7 @@ const QUESTIONS: [(&str, &str, &str); 3] = [
 /// The output by which the page tells the reader that a command has worked.
 const RESULTS: [&str; 6] = [
     "release: 6 checks passed",
-    "stopped after step `test-keys`",
+    "stopped after step `record-keys`",
     "0 missing, 0 unexplained",
     "3 of 3 voters healthy, and 1 may fail",
     "the cluster is healthy: 26 checks passed, 3 warnings",

@@ -307,7 +307,7 @@ fn earlier_step_names_run_an_earlier_runbook() {
     let run = |args: &[&str]| target.run(&[args, &["--yes", "--confirm-outage=local"]].concat());
     run(&["reseed", "--lose-data", "--until=snapshot"])
         .expect_code(0)
-        .expect_words(&["stopped after step `backup`"]);
+        .expect_words(&["stopped after step `snapshot`"]);
 
     let book = path("earlier.yaml");
     fs::write(

@@ -35,7 +35,7 @@ fn write(target: &TestTarget, client: usize, has_ended: &AtomicBool) {
 fn compare_replays(version: &str) {
     let bao = format!("{}/.cache/bao/2.6.2/bao", env!("CARGO_MANIFEST_DIR"));
     let target = wrapped_source(bao.as_ref(), "", &["--voters=1"]);
-    let route = ["--runbook=migrate-raft-direct", "--voters=1"];
+    let route = ["--voters=1"];
     target.run(&[&MIGRATE[..], &route].concat()).expect_code(0);
     if version != "2.6.2" {
         let program = format!("bao={}", bao.replace("2.6.2", version));

@@ -81,7 +81,7 @@ fn rollback_of_a_rescue_leaves_the_stopped_server_with_its_data() {
     fs::write(&other, keys.to_string()).unwrap();
     let refused = target.run(&[&MIGRATE[..], &["--keys-file", other.to_str().unwrap()]].concat());
     refused.expect_code(5).expect_words(&["keys-data: fail"]);
-    target.migrate("migrate-raft-fast", "init");
+    target.migrate("migrate-by-restore", "init");
     let output = target.run(&ROLLBACK);
     output
         .expect_code(0)
@@ -89,7 +89,7 @@ fn rollback_of_a_rescue_leaves_the_stopped_server_with_its_data() {
     let mut after = files(&data);
     after.retain(|path, _| !path.to_string_lossy().contains("raft-aside-"));
     assert_eq!(before, after);
-    target.migrate("migrate-raft-fast", "finish");
+    target.migrate("migrate-raft", "land");
     target.assert_data("openbao-0");
 }
 
@@ -124,24 +124,21 @@ fn token_that_only_a_server_can_test_is_not_passed() {
     let (_, batch) = target.ask("POST", "openbao-0", create, &target.token(), &body);
     let keys = target.keys_file(batch["auth"]["client_token"].as_str().unwrap());
     upgrade(&target);
+    let check = ["check", "--runbook=migrate-raft", "--keys-file", &keys];
+    target.run(&check).expect_code(5).expect_words(&[
+        "only a server can check one of this kind",
+        "--accept keys-token",
+    ]);
     target
-        .run(&[&MIGRATE[..], &["--keys-file", &keys]].concat())
-        .expect_code(5)
-        .expect_words(&["only a server can check one of this kind", "keys-token"]);
+        .run(&[&check[..], &["--accept=keys-token"]].concat())
+        .expect_code(0);
 }
 
 #[test]
-fn child_namespaces_of_a_stopped_server_are_moved_with_a_root_token() {
+fn child_namespaces_of_a_stopped_server_are_moved() {
     let target = TestTarget::with_source(&["--entries", "50", "--namespaces"]);
-    let (path, body) = ("auth/token/create", json!({"policies": ["default"]}));
-    let (_, other) = target.ask("POST", "openbao-0", path, &target.token(), &body);
-    let other = target.keys_file(other["auth"]["client_token"].as_str().unwrap());
     signal(target.pid("openbao-0"), SIGKILL);
-
-    let fast = [&MIGRATE[..], &["--json", "--runbook", "migrate-raft-fast"]].concat();
-    let refused = target.run(&[&fast[..], &["--keys-file", &other]].concat());
-    refused.expect_code(5).expect_words(&["needs a root token"]);
-    let output = target.run(&fast);
+    let output = target.run(&[&MIGRATE[..], &["--json"]].concat());
     output
         .expect_code(0)
         .expect_words(&["the same in 4 child namespaces"]);
@@ -180,7 +177,7 @@ fn data_that_2_7_cannot_serve_is_refused_before_any_change() {
 /// Returns a file with the old keys, and the token of that cluster.
 fn replaced(target: &TestTarget) -> (String, String) {
     let old = target.keys_file(&target.token());
-    target.migrate("migrate-raft", "unseal");
+    target.migrate("migrate-by-restore", "unseal");
     let secret = |name: &str| target.work().join("secrets").join(name);
     fs::rename(secret("temporary.json"), secret("openbao-unseal.json")).unwrap();
     fs::remove_file(secret("stash.json")).unwrap();

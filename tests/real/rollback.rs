@@ -30,7 +30,7 @@ fn roll_back_and_repeat_after_each_step(runbook: &str) {
                 .expect_words(&["would lose what clients wrote since", "--lose-writes"]);
             back.push("--lose-writes");
         }
-        if step.id == "backup" {
+        if step.id == "snapshot" {
             // There is nothing to undo: the run is abandoned.
             target
                 .run(&back)
@@ -61,18 +61,13 @@ fn roll_back_and_repeat_after_each_step(runbook: &str) {
 }
 
 #[test]
+fn full_migrate_by_restore_can_be_rolled_back_and_repeated_after_each_step() {
+    roll_back_and_repeat_after_each_step("migrate-by-restore");
+}
+
+#[test]
 fn full_migrate_raft_can_be_rolled_back_and_repeated_after_each_step() {
     roll_back_and_repeat_after_each_step("migrate-raft");
-}
-
-#[test]
-fn full_migrate_raft_fast_can_be_rolled_back_and_repeated_after_each_step() {
-    roll_back_and_repeat_after_each_step("migrate-raft-fast");
-}
-
-#[test]
-fn full_migrate_raft_direct_can_be_rolled_back_and_repeated_after_each_step() {
-    roll_back_and_repeat_after_each_step("migrate-raft-direct");
 }
 
 #[test]
@@ -82,7 +77,7 @@ fn full_operator_migrate_can_be_rolled_back_and_repeated_after_each_step() {
 
 #[test]
 fn stopped_source_is_never_reported_as_serving() {
-    let target = TestTarget::until("test-keys", &[]);
+    let target = TestTarget::until("record-keys", &[]);
     wait(target.platform().kill_now("openbao-0")).unwrap();
     let but = "but openbao-0 is down now: clients are not served until it runs and is unsealed";
     target.run(&RESUME).expect_code(9).expect_words(&[
@@ -116,7 +111,7 @@ fn full_operator_migrate_can_be_rolled_back_before_the_first_unseal() {
     for action in ["replace-source: {}", "unseal: {members: first, key: old}"] {
         let directory = tempfile::tempdir().unwrap();
         let target = TestTarget::until(
-            "migrate",
+            "init",
             &["--runbook", &cut_before(action, directory.path())],
         );
         let data = target.work().join("nodes/openbao-0/data");
@@ -139,17 +134,17 @@ fn full_operator_migrate_can_be_rolled_back_before_the_first_unseal() {
 #[test]
 fn full_rollback_resumes_after_a_kill() {
     for (step, delay) in [
-        ("unseal", 10),
-        ("unseal", 400),
+        ("apply", 10),
+        ("apply", 400),
         ("restore", 10),
         ("restore", 300),
-        ("finish", 1200),
+        ("land", 1200),
     ] {
         println!("killed {delay} ms into the rollback after {step}");
         let target = TestTarget::migrated(step);
         let mut back = ROLLBACK.to_vec();
         let saved = target.path("saved.snap");
-        if step != "unseal" {
+        if step != "apply" {
             back.extend(["--export", saved.to_str().unwrap()]);
         }
         let mut run = target.start(&back);
@@ -166,7 +161,7 @@ fn full_rollback_resumes_after_a_kill() {
             target.run(&back).expect_code(0);
         }
         assert_back(&target);
-        if step != "unseal" {
+        if step != "apply" {
             let verify = [
                 "snapshot",
                 "verify",
@@ -182,7 +177,7 @@ fn full_rollback_resumes_after_a_kill() {
 
 #[test]
 fn rollback_counts_and_exports_writes_before_it_loses_them() {
-    let target = TestTarget::migrated("finish");
+    let target = TestTarget::migrated("land");
     let leader = target.leader();
     let token = target.keys(SecretName::Unseal).unwrap().token;
     let token = token.expose_secret();
@@ -250,7 +245,7 @@ fn rollback_counts_and_exports_writes_before_it_loses_them() {
 /// Changed shares do not open the source. That is found before the cluster is abandoned.
 #[test]
 fn rollback_is_refused_when_the_unseal_shares_were_changed() {
-    let target = TestTarget::migrated("finish");
+    let target = TestTarget::migrated("land");
     let leader = target.leader();
     let old = target.keys(SecretName::Unseal).unwrap();
     let (share, token) = (old.shares[0].expose_secret(), old.token.expose_secret());
@@ -288,7 +283,7 @@ fn rollback_is_refused_when_the_unseal_shares_were_changed() {
 /// Without a leader, writes can be neither counted nor exported.
 #[test]
 fn cluster_without_leader_is_abandoned_only_with_lose_writes() {
-    let target = TestTarget::migrated("finish");
+    let target = TestTarget::migrated("land");
     wait(target.platform().kill_all()).unwrap();
     let saved = target.path("saved.snap");
     let mut back = ROLLBACK.to_vec();

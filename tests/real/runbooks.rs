@@ -15,8 +15,7 @@ use crate::target::{
 fn full_each_runbook_migrates_with_one_share_and_with_three_of_five() {
     let books = [
         "migrate-raft",
-        "migrate-raft-fast",
-        "migrate-raft-direct",
+        "migrate-by-restore",
         "operator-migrate",
         "migrate-host",
     ];
@@ -65,7 +64,7 @@ fn full_each_runbook_migrates_with_one_share_and_with_three_of_five() {
 
 #[test]
 fn full_values_over_the_entry_size_can_be_written_after_the_migration() {
-    for book in ["migrate-raft", "migrate-raft-direct", "operator-migrate"] {
+    for book in ["migrate-raft", "migrate-by-restore", "operator-migrate"] {
         assert_large_values_can_be_written(book);
     }
 }
@@ -107,8 +106,6 @@ fn rehearsal_on_own_data_only_reads_it() {
     let output = target.run(&[
         "rehearse",
         "--json",
-        "--runbook",
-        "migrate-raft-fast",
         "--data-dir",
         data.to_str().unwrap(),
         "--keys-file",

@@ -5,7 +5,7 @@ use baoctl_platform::Servers;
 use serde_json::{Value, json};
 
 use crate::behaviour::armed;
-use crate::target::{MIGRATE, ROLLBACK, TestTarget, WORD, assert_compared, soon, wait};
+use crate::target::{MIGRATE, RESUME, ROLLBACK, TestTarget, WORD, assert_compared, soon, wait};
 
 const SCALE: [&str; 4] = ["scale", "--yes", "--confirm-outage", WORD];
 
@@ -68,6 +68,50 @@ fn single_voter_gets_two_members_and_loses_them_in_a_rollback() {
     let migration = [&ROLLBACK[..], &["migrate-raft", "--lose-writes"]].concat();
     target.run(&migration).expect_code(0);
     crate::target::assert_back(&target);
+}
+
+#[test]
+fn autopilot_watches_new_members_for_a_second_and_gets_its_time_back() {
+    const PATH: &str = "sys/storage/raft/autopilot/configuration";
+    let target = TestTarget::with_source(&["--entries=20"]);
+    target
+        .run(&[&MIGRATE[..], &["--voters=1"]].concat())
+        .expect_code(0);
+    let token = target.token();
+    let read = || {
+        let (_, found) = target.ask("GET", &target.leader(), PATH, &token, &Value::Null);
+        found["data"]["server_stabilization_time"].clone()
+    };
+    let has_shortened = || {
+        let journal = std::fs::read_to_string(target.journal()).unwrap();
+        journal.contains("stabilization-shortened")
+    };
+    // A younger leader promotes at once.
+    std::thread::sleep(std::time::Duration::from_secs(10));
+    target.run(&SCALE).expect_code(0);
+    assert!(has_shortened());
+    assert_eq!((read(), voters(&target).len()), (json!("10s"), 3));
+
+    // As after a kill while the time was short.
+    let text = std::fs::read_to_string(target.journal()).unwrap();
+    let end = text[..text.find("stabilization-restored").unwrap()].rfind('\n');
+    let set = |time: &str| {
+        let body = json!({"server_stabilization_time": time});
+        assert_eq!(
+            target.send("PUT", &target.leader(), PATH, &token, &body),
+            204
+        );
+    };
+    for command in [RESUME, ROLLBACK] {
+        std::fs::write(target.journal(), &text[..=end.unwrap()]).unwrap();
+        set("1s");
+        target.run(&command).expect_code(0);
+        assert_eq!(read(), "10s", "{command:?}");
+    }
+
+    set("4s");
+    target.run(&SCALE).expect_code(0);
+    assert_eq!((has_shortened(), read()), (false, json!("4s")));
 }
 
 #[test]

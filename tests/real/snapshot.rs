@@ -101,7 +101,7 @@ impl Cluster {
         let target = TestTarget::new();
         let args = ["rehearse", "--keep", "--entries", "200", "--namespaces"];
         let shares = ["--shares", "5", "--threshold", "3"];
-        let fast = ["--runbook", "migrate-raft-fast"];
+        let fast = ["--runbook", "migrate-raft"];
         target
             .run(&[&args[..], &shares, &fast].concat())
             .expect_code(0);

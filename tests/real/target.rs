@@ -26,6 +26,8 @@ pub const MIGRATE: [&str; 6] = [
     "--confirm-outage",
     WORD,
 ];
+/// Chooses the route with a temporary cluster.
+pub const BY_RESTORE: &str = "--runbook=migrate-by-restore";
 /// Resumes and answers every question.
 pub const RESUME: [&str; 4] = ["resume", "--yes", "--confirm-outage", WORD];
 /// Rolls back and answers every question.

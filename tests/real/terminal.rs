@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::pty::{CTRL_C, ESCAPE, Session, open_terminal};
+use crate::pty::{CTRL_C, Session, open_terminal};
 use crate::target::{MIGRATE, TestTarget, WORD, signal, soon, wait};
 use baoctl_bao::{Health, Node};
 use portable_pty::CommandBuilder;
@@ -29,34 +29,22 @@ fn assert_finished(target: &TestTarget) {
     target
         .run(&["status"])
         .expect_code(0)
-        .expect_words(&["of migrate-raft-fast: finished"]);
+        .expect_words(&["of migrate-raft: finished"]);
     target.assert_data("openbao-1");
 }
 
-/// Migrates fast and answers every question.
-const FAST: [&str; 2] = ["--runbook", "migrate-raft-fast"];
-
-const ROUTE: &str = "Which route?";
-
 #[test]
-fn first_question_offers_the_routes_unless_a_flag_answers() {
+fn bare_command_has_the_nine_steps_and_consistent_reads() {
     let target = TestTarget::with_source(&["--entries", "20"]);
-    let args = ["migrate-raft", "--platform=local", "--until=backup"];
-    let mut session = start_session(&target, &args);
-    let at = session.expect(0, "the nine steps");
-    session.press(ESCAPE);
-    session.expect(at, "you gave no answer");
-    assert_eq!(session.end(), 3);
-    for (flags, runbook) in [
-        (&[][..], "migrate-raft-direct"),
-        (&["--standby-reads"], "migrate-raft-fast"),
-        (&["--yes", "--consistent-reads"], "migrate-raft"),
+    let args = ["migrate-raft", "--platform=local", "--until=snapshot"];
+    for flags in [
+        &[][..],
+        &["--standby-reads"],
+        &["--yes", "--consistent-reads"],
     ] {
         let mut session = start_session(&target, &[&args, flags].concat());
-        if !flags.contains(&"--yes") {
-            session.choose(0, ROUTE, runbook);
-        }
-        session.expect(0, "stopped after step `backup`");
+        session.expect(0, "1/9 snapshot");
+        session.expect(0, "stopped after step `snapshot`");
         assert_eq!(session.end(), 0);
         let state = baoctl_core::journal::read(&target.journal()).unwrap();
         let inputs = &state.header().unwrap().inputs;
@@ -64,9 +52,7 @@ fn first_question_offers_the_routes_unless_a_flag_answers() {
             inputs.contains_key("consistent-reads"),
             !flags.contains(&"--standby-reads")
         );
-        target
-            .run(&["status"])
-            .expect_words(&[&format!("of {runbook}:")]);
+        target.run(&["status"]).expect_words(&["of migrate-raft:"]);
     }
 }
 
@@ -77,9 +63,7 @@ fn signal_at_a_question_restores_the_terminal_settings() {
     for (args, question, number) in [
         (&["--ask-keys", "--yes"][..], "unseal share 1 of 1", 2),
         (&["--ask-keys", "--yes"], "unseal share 1 of 1", 15),
-        (&[], ROUTE, 2),
-        (&[], ROUTE, 15),
-        (&FAST, "[y/N]", 15),
+        (&[], "[y/N]", 15),
     ] {
         let args = [&["migrate-raft", "--platform", "local"], args].concat();
         let before = open_terminal().master.get_termios().unwrap();
@@ -105,14 +89,12 @@ fn declined_outage_leaves_the_source_serving() {
     let target = TestTarget::with_source(&["--entries", "50"]);
     let migrate = ["migrate-raft", "--platform=local", "--standby-reads"];
     let mut session = start_session(&target, &migrate);
-    session.choose(0, ROUTE, "migrate-raft ");
     let at = session.expect(0, "Plan");
-    let at = session.expect(at, "once: never");
     // Backups need no confirmation; the trial restore changes a scratch node.
-    let at = session.expect(at, "test-keys");
+    let at = session.expect(at, "record-keys");
     let at = session.expect(at, "[y/N]");
     session.answer("y");
-    let at = session.expect(at, "✓ 2/9 test-keys");
+    let at = session.expect(at, "✓ 2/9 record-keys");
     // The outage needs the typed name, and a wrong one does not confirm it.
     let at = session.expect(at, "clients are not served for about");
     let at = session.expect(at, "warning of release-reads");
@@ -136,7 +118,7 @@ fn ctrl_c_stops_after_the_running_action_and_shows_resume() {
     let target = TestTarget::with_source(&["--entries", "50"]);
     let args = ["migrate-raft", "--platform", "local", "--yes"];
     let mut session = start_session(&target, &args);
-    session.expect(0, "restore a copy on a scratch node");
+    session.expect(0, "open a copy on a scratch node");
     session.press("\u{3}");
     session.expect(0, "the run continues while you choose");
     session.press("s");
@@ -156,7 +138,7 @@ fn ctrl_c_stops_after_the_running_action_and_shows_resume() {
 fn pause_is_asked_at_the_terminal_only_until_it_is_answered() {
     let target = TestTarget::with_source(&["--entries", "50"]);
     let book = target.example();
-    let (book, until) = (book.to_str().unwrap(), ["--until", "test-keys"]);
+    let (book, until) = (book.to_str().unwrap(), ["--until", "record-keys"]);
     let args = [
         "migrate-raft",
         "--platform",
@@ -171,9 +153,9 @@ fn pause_is_asked_at_the_terminal_only_until_it_is_answered() {
     let at = session.expect(at, "Has the change board agreed to the outage?");
     let at = session.expect(at, "[y/N]");
     session.answer("n");
-    session.expect(at, "you declined the step `test-keys`");
+    session.expect(at, "you declined the step `record-keys`");
     assert_eq!(session.end(), 3);
-    let resume = ["resume", "--yes", "--until", "test-keys"];
+    let resume = ["resume", "--yes", "--until", "record-keys"];
     let mut session = start_session(&target, &resume);
     session.expect(0, "[y/N]");
     // Twice is as good as a choice.
@@ -188,7 +170,7 @@ fn pause_is_asked_at_the_terminal_only_until_it_is_answered() {
             session.expect(0, "[y/N]");
             session.answer("y");
         }
-        session.expect(0, "stopped after step `test-keys` (--until)");
+        session.expect(0, "stopped after step `record-keys` (--until)");
         assert!(!answered || !session.output().contains("[y/N]"));
         assert_eq!(session.end(), 0);
     }
@@ -198,7 +180,7 @@ fn pause_is_asked_at_the_terminal_only_until_it_is_answered() {
 #[test]
 fn run_continues_when_its_terminal_is_closed_during_outage() {
     let target = TestTarget::with_source(&["--entries", "50"]);
-    let session = start_session(&target, &[&MIGRATE[..], &FAST].concat());
+    let session = start_session(&target, &MIGRATE);
     session.expect(0, "clients are not served");
     drop(session);
     assert_finished(&target);
@@ -208,7 +190,7 @@ fn run_continues_when_its_terminal_is_closed_during_outage() {
 #[test]
 fn run_continues_when_its_terminal_is_not_read() {
     let target = TestTarget::with_source(&["--entries", "50"]);
-    let args = [&MIGRATE[..], &FAST, &["--verbose"]].concat();
+    let args = [&MIGRATE[..], &["--verbose"]].concat();
     let pair = open_terminal();
     let reader = pair.master.try_clone_reader().unwrap();
     let mut session = Session::unread(build_command(&target, &args), pair);
@@ -223,7 +205,7 @@ fn run_continues_when_its_terminal_is_not_read() {
 fn second_terminal_answers_questions_and_rolls_back() {
     let target = TestTarget::with_source(&["--entries", "50"]);
     let start = ["migrate-raft", "--platform", "local", "--yes"];
-    let mut first = start_session(&target, &[&start[..], &FAST].concat());
+    let mut first = start_session(&target, &start);
     first.expect(0, "Type local to confirm");
     target
         .run(&["status"])
@@ -260,7 +242,7 @@ fn second_terminal_answers_questions_and_rolls_back() {
 #[test]
 fn rollback_at_a_terminal_offers_to_keep_the_writes() {
     let target = TestTarget::with_source(&["--entries=20"]);
-    let route = ["--runbook=migrate-raft-direct", "--voters=1"];
+    let route = ["--voters=1"];
     target.run(&[&MIGRATE[..], &route].concat()).expect_code(0);
     let mut session = start_session(&target, &["rollback"]);
     let at = session.expect(0, "every write is kept");

@@ -120,14 +120,14 @@ fn token_with_the_documented_policy_migrates_and_needs_each_line() {
 #[test]
 fn token_of_an_auth_method_migrates() {
     let source = Source::new();
-    assert_token_migrates("migrate-raft-fast", &source, &source.login("baoctl"));
+    assert_token_migrates("migrate-raft", &source, &source.login("baoctl"));
 }
 
 #[test]
 fn batch_token_migrates() {
     let source = Source::new();
     let token = source.token("baoctl", &json!({"type": "batch"}));
-    assert_token_migrates("migrate-raft-fast", &source, &token);
+    assert_token_migrates("migrate-raft", &source, &token);
 }
 
 /// A revoked token stops the run; another one resumes it.
@@ -137,7 +137,7 @@ fn resume_accepts_another_token_after_the_first_was_revoked() {
     let [first, second] = [(); 2].map(|()| source.token("baoctl", &json!({})));
     let file = source.target.keys_file(&first);
     let mut args = MIGRATE.to_vec();
-    args.extend(["--runbook", "migrate-raft-fast", "--keys-file", &file]);
+    args.extend(["--runbook", "migrate-raft", "--keys-file", &file]);
     args.extend(["--until", "restore"]);
     source.target.run(&args).expect_code(0);
     source.write("auth/token/revoke", &json!({"token": first}));

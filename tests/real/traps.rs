@@ -7,7 +7,7 @@ use std::fs;
 use std::time::Duration;
 
 use crate::target::{
-    MIGRATE, RESUME, SIGKILL, TestTarget, assert_whole, files, plain_client, soon, wait,
+    BY_RESTORE, MIGRATE, RESUME, SIGKILL, TestTarget, assert_whole, files, plain_client, soon, wait,
 };
 use baoctl_bao::{Health, Node};
 use baoctl_core::model::StorageKind;
@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 /// Kills a member as soon as its log reports the restore, and returns the summary of the run.
 fn kill_during_restore(leader: bool) -> serde_json::Value {
-    let target = TestTarget::until("unseal", &[]);
+    let target = TestTarget::until("unseal", &[BY_RESTORE]);
     let first = target.leader();
     let members = target.platform().members();
     let victim = members
@@ -63,7 +63,7 @@ fn follower_that_misses_the_restore_joins_again() {
 /// anything is sent.
 #[test]
 fn voter_that_was_killed_before_the_restore_is_restored_too() {
-    let target = TestTarget::until("unseal", &[]);
+    let target = TestTarget::until("unseal", &[BY_RESTORE]);
     let leader = target.leader();
     let members = target.platform().members();
     let follower = members.iter().find(|member| **member != leader).unwrap();
@@ -81,7 +81,7 @@ fn migration_with_a_deleted_journal_repeats_neither_init_nor_restore() {
             ["release-storage: fail", "release-leftover-raft: fail"],
         ),
     ] {
-        let target = TestTarget::until(step, &[]);
+        let target = TestTarget::until(step, &[BY_RESTORE]);
         let before = wait(target.node("openbao-0").seal_status()).unwrap();
         fs::remove_file(target.journal()).unwrap();
         target.run(&MIGRATE).expect_code(5).expect_words(&words);
@@ -95,7 +95,7 @@ fn migration_with_a_deleted_journal_repeats_neither_init_nor_restore() {
 /// with it.
 #[test]
 fn follower_that_took_a_key_written_back_is_replaced() {
-    let target = TestTarget::until("join", &[]);
+    let target = TestTarget::until("join", &[BY_RESTORE]);
     let secret = target.work().join("secrets/openbao-unseal.json");
     let mut data: serde_json::Value = serde_json::from_slice(&fs::read(&secret).unwrap()).unwrap();
     let old = target.keys(SecretName::Stash).unwrap();
@@ -145,7 +145,7 @@ fn cut_journal_before(target: &TestTarget, kind: &str) {
 /// Automation initialises the empty server, or `baoctl` does so twice, with an older journal.
 #[test]
 fn init_that_is_missing_in_the_journal_is_a_conflict() {
-    let target = TestTarget::until("init", &[]);
+    let target = TestTarget::until("init", &[BY_RESTORE]);
     let before = wait(target.node("openbao-0").seal_status()).unwrap();
     cut_journal_before(&target, "init");
     target
@@ -159,7 +159,7 @@ fn init_that_is_missing_in_the_journal_is_a_conflict() {
 /// A restore overwrites a live cluster, with an older journal.
 #[test]
 fn restore_that_is_missing_in_the_journal_is_not_repeated() {
-    let target = TestTarget::until("restore", &[]);
+    let target = TestTarget::until("restore", &[BY_RESTORE]);
     let source = wait(target.node("openbao-0").seal_status()).unwrap();
     let data = target.work().join("nodes/openbao-0/data");
     cut_journal_before(&target, "restore");
@@ -184,7 +184,7 @@ fn restore_that_is_missing_in_the_journal_is_not_repeated() {
 /// Servers cache the number of shares and the threshold.
 #[test]
 fn temporary_cluster_has_the_shares_and_threshold_of_the_source() {
-    let target = TestTarget::until("unseal", &["--shares", "3", "--threshold", "2"]);
+    let target = TestTarget::until("unseal", &[BY_RESTORE, "--shares", "3", "--threshold", "2"]);
     for member in target.platform().members() {
         let status = wait(target.node(&member).seal_status()).unwrap();
         assert_eq!((status.t, status.n), (2, 3));
@@ -194,7 +194,7 @@ fn temporary_cluster_has_the_shares_and_threshold_of_the_source() {
 /// The source starts again and writes after the final archive.
 #[test]
 fn migration_lock_keeps_a_file_server_from_starting() {
-    assert_no_file_server_starts(&TestTarget::until("switch", &[]));
+    assert_no_file_server_starts(&TestTarget::until("apply", &[]));
 }
 
 /// Expects that a server with the old storage stanza ends at once.
@@ -228,7 +228,7 @@ fn trial_restore_has_the_tables_but_no_data_of_mounts_and_no_leases() {
     let before = leases(&target);
     assert!(!before.is_empty(), "the sample has leases");
     let mut args = MIGRATE.to_vec();
-    args.extend(["--until", "test-keys"]);
+    args.extend(["--until", "record-keys"]);
     let output = target.run(&args);
     output
         .expect_code(0)
@@ -279,19 +279,18 @@ fn migrate_raft_refuses_child_namespaces() {
         &json!({}),
     );
     assert_eq!(status, 200);
-    target.run(&MIGRATE).expect_code(5).expect_words(&[
+    let offline = "--runbook=operator-migrate";
+    let words = [
         "data-namespaces: fail",
-        "next: baoctl migrate-raft --runbook migrate-raft-fast",
-        "baoctl check --runbook migrate-raft-fast",
-    ]);
+        "next: baoctl migrate-raft --work-dir",
+    ];
+    let refused = target.run(&[&MIGRATE[..], &[offline]].concat());
+    refused.expect_code(5).expect_words(&words);
     target
-        .run(&["check"])
+        .run(&["check", offline])
         .expect_code(5)
-        .expect_words(&["data-namespaces: fail", "migrate-raft-fast"]);
-    target
-        .run(&["check", "--runbook", "migrate-raft-fast"])
-        .expect_code(0)
-        .expect_words(&["data-namespaces: warn", "migrate-raft-fast"]);
+        .expect_words(&words[..1]);
+    target.run(&["check"]).expect_code(0);
     assert_eq!(
         wait(target.node("openbao-0").health()).unwrap(),
         Health::Active
@@ -340,7 +339,7 @@ fn different_audit_stanza_is_refused() {
 /// The change is found before anything is restored.
 #[test]
 fn change_of_the_data_directory_after_its_copy_is_detected() {
-    let target = TestTarget::until("unseal", &[]);
+    let target = TestTarget::until("unseal", &[BY_RESTORE]);
     let data = target.work().join("nodes/openbao-0/data");
     let victim = data.join("core/_seal-config");
     let file = fs::read(&victim).unwrap();
@@ -358,7 +357,7 @@ fn change_of_the_data_directory_after_its_copy_is_detected() {
 /// still open it, so no second trial restore prolongs the outage.
 #[test]
 fn rotated_keyring_needs_no_second_trial_restore() {
-    let target = TestTarget::until("test-keys", &["--shares", "5", "--threshold", "3"]);
+    let target = TestTarget::until("record-keys", &["--shares", "5", "--threshold", "3"]);
     let token = target.keys(SecretName::Unseal).unwrap().token;
     let token = token.expose_secret();
     let code = target.send("PUT", "openbao-0", "sys/rotate", token, &json!({}));
@@ -405,7 +404,13 @@ fn dry_run_sends_only_reads() {
     let audit = target.work().join("nodes/openbao-0/audit/audit.log");
     let logged = fs::read_to_string(&audit).unwrap().len();
     let before = (files(&data), wait(node.seal_status()).unwrap());
-    let output = target.run(&["migrate-raft", "--platform", "local", "--dry-run"]);
+    let output = target.run(&[
+        "migrate-raft",
+        "--platform",
+        "local",
+        "--dry-run",
+        BY_RESTORE,
+    ]);
     output.expect_code(0).expect_words(&[
         "PUT sys/seal",
         "PUT sys/init",

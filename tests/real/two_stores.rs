@@ -17,7 +17,7 @@ use crate::target::{
 };
 
 const FIRST: &str = "openbao-0";
-const DIRECT: [&str; 2] = ["--voters=1", "--runbook=migrate-raft-direct"];
+const SINGLE: [&str; 1] = ["--voters=1"];
 
 fn data(target: &TestTarget) -> PathBuf {
     target.work().join("nodes/openbao-0/data")
@@ -123,7 +123,7 @@ fn full_rescue_gives_the_unseal_secret_no_spare_share_and_no_token() {
     );
     let read = || serde_json::from_slice::<Value>(&fs::read(&secret).unwrap()).unwrap();
 
-    let moved = target.run(&[&MIGRATE[..], &DIRECT, &[&keys]].concat());
+    let moved = target.run(&[&MIGRATE[..], &SINGLE, &[&keys]].concat());
     moved
         .expect_code(0)
         .expect_words(&["It gets 2 of your shares", "and no token"]);
@@ -159,7 +159,7 @@ fn full_initialised_store_is_kept_through_kills_and_rollbacks() {
     ]);
 
     let before = files(&data(&target).join("logical"));
-    let migrate = [&MIGRATE[..], &DIRECT, &[&old]].concat();
+    let migrate = [&MIGRATE[..], &SINGLE, &[&old]].concat();
     let kill_in = |args: &[&str], step: &str, action: &str| {
         let mut run = target.start(args);
         run.until_action(step, action);
@@ -175,12 +175,12 @@ fn full_initialised_store_is_kept_through_kills_and_rollbacks() {
         assert_eq!(files(&data(&target).join("logical")), before);
     };
     for action in ["stop-other-cluster", "copy-sealed-data"] {
-        kill_in(&migrate, "switch", action);
+        kill_in(&migrate, "apply", action);
         roll_back();
     }
     let resume = [&RESUME[..], &[&old]].concat();
-    kill_in(&migrate, "switch", "stop-other-cluster");
-    kill_in(&resume, "migrate", "write-store");
+    kill_in(&migrate, "apply", "stop-other-cluster");
+    kill_in(&resume, "init", "write-store");
     target.run(&resume).expect_code(0);
     target.assert_data(FIRST);
     let state = baoctl_core::journal::read(&target.journal()).unwrap();
@@ -233,7 +233,7 @@ fn full_store_that_got_the_data_by_hand_moves_and_the_old_files_are_named() {
     write_new_secret(&target, &target.token());
     let named = ["data-other-store: warn: the volume also has data of file storage"];
     target
-        .run(&[&MIGRATE[..], &DIRECT].concat())
+        .run(&[&MIGRATE[..], &SINGLE].concat())
         .expect_code(0)
         .expect_words(&named);
     assert_has_new_secret(&target, &target.token());
@@ -316,7 +316,7 @@ fn full_later_writes_of_the_files_are_counted_and_the_operator_says_which_store_
         checked.expect_code(5).expect_words(&[counted]);
         assert!(!(checked.out + &checked.err).contains("off the volume"));
         let (migrate, flag) = (
-            [&MIGRATE[..], &DIRECT].concat(),
+            [&MIGRATE[..], &SINGLE].concat(),
             format!("--lose-writes-of {storage}"),
         );
         target
@@ -358,7 +358,7 @@ fn full_incomplete_copy_is_kept_aside_and_the_lock_of_a_killed_one_is_named() {
             .expect_words(&[whole, incomplete]);
         fs::remove_file(lock).unwrap();
         target
-            .run(&[&MIGRATE[..], &DIRECT].concat())
+            .run(&[&MIGRATE[..], &SINGLE].concat())
             .expect_code(0)
             .expect_words(&[incomplete, "other-cluster-"]);
         target.assert_data(FIRST);
@@ -386,7 +386,7 @@ fn full_store_is_named_after_the_return_to_file_storage() {
         .expect_words(&["still runs on file storage"]);
     configure(&target, ["pebbledb", "file"], &old);
     target
-        .run(&[&MIGRATE[..], &DIRECT].concat())
+        .run(&[&MIGRATE[..], &SINGLE].concat())
         .expect_code(0)
         .expect_words(&["also has data of pebbledb storage"]);
     target.assert_data(FIRST);

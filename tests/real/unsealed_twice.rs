@@ -47,7 +47,7 @@ fn unseal_twice(target: &TestTarget, member: &str) {
 /// Migrates up to the end of a step. Returns the leader; the others were unsealed twice.
 fn migrate_until(step: &str) -> (TestTarget, String) {
     let target = TestTarget::with_source(&["--entries", "30"]);
-    target.migrate("migrate-raft-direct", step);
+    target.migrate("migrate-raft", step);
     let leader = target.leader();
     for member in MEMBERS.into_iter().filter(|it| *it != leader) {
         unseal_twice(&target, member);
@@ -74,7 +74,7 @@ fn assert_sound(target: &TestTarget) {
 
 #[test]
 fn migration_restarts_members_that_were_unsealed_twice() {
-    let (target, first) = migrate_until("unseal");
+    let (target, first) = migrate_until("restore");
     step_down(&target, &first);
     target
         .run(&RESUME)
@@ -85,7 +85,7 @@ fn migration_restarts_members_that_were_unsealed_twice() {
 
 #[test]
 fn full_member_that_stays_active_beside_the_leader_is_found_and_restarted() {
-    let (target, first) = migrate_until("finish");
+    let (target, first) = migrate_until("land");
     let checked = target.run(&["check"]);
     checked
         .expect_code(0)

@@ -43,9 +43,9 @@ fn watch_shows_changes_and_the_estimated_outage() {
     target
         .run(&["watch", "--platform", "local", "--max-outage", "1m"])
         .expect_code(5)
-        .expect_words(&["--until test-keys"]);
+        .expect_words(&["--until record-keys"]);
     target
-        .run(&[MIGRATE.as_slice(), &["--until", "test-keys"]].concat())
+        .run(&[MIGRATE.as_slice(), &["--until", "record-keys"]].concat())
         .expect_code(0);
     let third = watch(&target, &["--max-outage", "10m"], 0);
     assert!(third["outage"].as_f64() > Some(1.0), "{third}");
@@ -63,7 +63,7 @@ fn watch_shows_changes_and_the_estimated_outage() {
     let file = target.work().join("local.json");
     let mut topology: Value = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
     let two_replicas = json!({"replicas": 2, "max_entry_size": null, "performance_multiplier": 1});
-    let changed = json!({"storage": "file", "switch": two_replicas});
+    let changed = json!({"storage": "file", "apply": two_replicas});
     topology["history"].as_array_mut().unwrap().push(changed);
     std::fs::write(&file, topology.to_string()).unwrap();
     let drifted = watch(&target, &[], 0);
@@ -78,7 +78,7 @@ fn watch_shows_changes_and_the_estimated_outage() {
     // Times of an earlier trial restore serve as a measure for any runbook; its findings about the
     // release do not.
     target.run(&ROLLBACK).expect_code(0);
-    let [reseed, moved] = ["reseed", "migrate-raft"].map(|book| {
+    let [reseed, moved] = ["reseed", "migrate-by-restore"].map(|book| {
         let seen = watch(&target, &["--runbook", book], 0);
         assert!(seen["drift"].is_null() && seen["trial"].is_string());
         assert_eq!(seen["runbook"], book, "{seen}");

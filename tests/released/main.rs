@@ -88,6 +88,10 @@ fn released_runs_are_never_recorded_again() {
         "3346d611969178e6ffc76ee3b5ca916f6312e4da6c28f54851d2871ed3ef39ac"
     );
     assert_eq!(
+        hash_file(fixtures::ISOLATED.as_ref()).unwrap(),
+        "8e32daa8e1f6b3de0691ddb016104cc8f8773b6a34fc73e3d0854de419bc11ee"
+    );
+    assert_eq!(
         hash_file(fixtures::SCHEDULES.as_ref()).unwrap(),
         "150143bab179e353aa645640331447298a5e87d7cc7228eedbe553b361e3baa2"
     );

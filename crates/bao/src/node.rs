@@ -70,8 +70,10 @@ pub trait Node: Send + Sync {
     /// `PUT sys/storage/raft/join` on an empty Raft server: it gets the challenge of the cluster at
     /// `address`, and joins as soon as it is unsealed.
     async fn join_raft(&self, address: &str, armed: &Armed) -> Result<()>;
-    /// `POST sys/storage/raft/autopilot/configuration`: sets how long autopilot observes a new peer
+    /// `GET sys/storage/raft/autopilot/configuration`: returns how long autopilot observes a new peer
     /// before it votes.
+    async fn stabilization_time(&self, token: &SecretString) -> Result<Duration>;
+    /// `PUT sys/storage/raft/autopilot/configuration`: sets that time, in whole seconds.
     async fn set_stabilization_time(
         &self,
         token: &SecretString,
@@ -154,8 +156,6 @@ pub trait Node: Send + Sync {
         value: &[u8],
         armed: &Armed,
     ) -> Result<()>;
-    /// `DELETE sys/raw/<key>`; succeeds if there is none.
-    async fn delete_raw(&self, token: &SecretString, key: &str, armed: &Armed) -> Result<()>;
     /// `LIST <path>` in the order of the server; empty for 404.
     async fn list(&self, token: &SecretString, path: &str) -> Result<Vec<String>>;
     /// `GET <path>` on the data API: returns the whole response, `None` for 404.

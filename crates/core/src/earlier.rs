@@ -86,14 +86,21 @@ const VALUES: &Names = &[
     ("restore-taken", "restore-received"),
 ];
 
-/// Steps of the built-in runbooks. The first names are also those of the runbook that they follow.
-pub const STEPS: &Names = &[
+/// Built-in runbooks, each with the one that has taken its place.
+const RUNBOOKS: &Names = &[
+    ("migrate-raft-direct", "migrate-raft"),
+    ("migrate-raft-fast", "migrate-raft"),
+];
+/// Two names of one step. Runbooks that move data have the first; recorded runs may have either.
+const STEPS: &Names = &[
     ("snapshot", "backup"),
     ("snapshot", "check"),
     ("record-keys", "test-keys"),
     ("apply", "switch"),
     ("land", "finish"),
 ];
+/// Steps that only one of their actions tells from others with today's name.
+const STEPS_BY_ACTION: &Names = &[("migrate", "write-store"), ("migrate", "operator-migrate")];
 /// The action that stood for a manual step. It keeps its position: journals count it.
 pub const PART: &str = "part";
 /// Its `network` has none: the trial of the new members tests that.
@@ -217,6 +224,30 @@ pub fn translate_overwrite(text: &str) -> Option<String> {
     rename_in_runbook(text, overwrites.then_some(&runbook)?, OF_OVERWRITE)
 }
 
+/// Returns today's name of a built-in runbook. Any other name stays.
+pub fn translate_runbook_name(name: &str) -> &str {
+    find(RUNBOOKS, name).unwrap_or(name)
+}
+
+/// Finds a step by any of its names. `steps` has the id of each, with the kinds of its actions.
+pub fn find_step(name: &str, steps: &[(&str, Vec<&str>)]) -> Option<usize> {
+    let by_id = |id: &str| steps.iter().position(|it| it.0 == id);
+    let by_action = |kind: &str| steps.iter().position(|it| it.1.contains(&kind));
+    let pairs = STEPS
+        .iter()
+        .flat_map(|&(one, other)| [(one, other), (other, one)]);
+    let others = pairs.filter(|it| it.0 == name).map(|it| it.1);
+    let mut kinds = STEPS_BY_ACTION.iter().filter(|it| it.0 == name);
+    let found = [name].into_iter().chain(others).find_map(by_id);
+    found.or_else(|| kinds.find_map(|it| by_action(it.1)))
+}
+
+/// Lists the names of steps that [`find_step`] knows beside those of a runbook.
+pub fn list_step_names() -> impl Iterator<Item = &'static str> {
+    let of_actions = STEPS_BY_ACTION.iter().map(|it| it.0);
+    STEPS.iter().map(|it| it.1).chain(of_actions)
+}
+
 /// Returns the name of the manual step that a `part` stands for.
 pub fn translate_part(part: &str) -> Option<&'static str> {
     find(PARTS, part)
@@ -317,6 +348,20 @@ mod tests {
             translate_record(&mut record, |it| it == started);
             assert_eq!(record["kind"], kind);
         }
+    }
+
+    #[test]
+    fn step_is_found_by_each_of_its_names() {
+        let steps = |ids: [&'static str; 3], kind| {
+            ids.map(|id| (id, vec![if id == "init" { kind } else { "" }]))
+        };
+        let today = steps(["snapshot", "init", "land"], "write-store");
+        let found = ["backup", "check", "migrate", "finish", "init", "switch"]
+            .map(|it| find_step(it, &today));
+        assert_eq!(found, [Some(0), Some(0), Some(1), Some(2), Some(1), None]);
+        let recorded = steps(["backup", "init", "finish"], "init");
+        let found = ["snapshot", "land", "migrate", "check"].map(|it| find_step(it, &recorded));
+        assert_eq!(found, [Some(0), Some(2), None, None]);
     }
 
     #[test]

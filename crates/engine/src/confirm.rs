@@ -69,20 +69,10 @@ impl Engine<'_> {
         let (has_outage, is_attended) = (consequences.is_empty(), self.operator.can_wait());
         consequences
             .extend(has_outage.then(|| self.describe_service(&state, impact, needs_consent)));
-        if asks_consent && !state.is_in_outage() {
-            if has_outage {
-                let seconds = time_to_serve.map(|it| it.seconds);
-                let ctx = self.context(&step.actions[0]);
-                consequences.extend(self.safeguards.warn_of_outage(&ctx, seconds).await);
-            }
-            // The plan at a terminal has said that.
-            let faster = self
-                .safeguards
-                .find_faster_runbook(&self.plan.name)
-                .filter(|_| !is_down && !is_attended);
-            consequences.extend(
-                faster.map(|it| format!("a run with `--runbook {it}` has a shorter outage")),
-            );
+        if asks_consent && has_outage && !state.is_in_outage() {
+            let seconds = time_to_serve.map(|it| it.seconds);
+            let ctx = self.context(&step.actions[0]);
+            consequences.extend(self.safeguards.warn_of_outage(&ctx, seconds).await);
         }
         let downgrade = fact::<Source>(&state).and_then(|it| it.downgrade);
         if let Some(version) = downgrade.filter(|_| asks_consent) {

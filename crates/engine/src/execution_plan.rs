@@ -130,8 +130,14 @@ impl ExecutionPlan {
 
     /// Returns the index of a step by any of its names, or an error that names the steps.
     pub(super) fn find_step(&self, id: &str) -> Result<usize> {
-        let others = earlier::STEPS.iter().filter(|it| it.0 == id).map(|it| it.1);
-        let found = itertools::chain([id], others).find_map(|it| self.position(it));
+        let kinds = |step: &Step| step.actions.iter().map(|it| it.kind).collect();
+        let steps = Vec::from_iter(self.steps.iter().map(|it| (it.id.as_str(), kinds(it))));
+        // A single voter has no followers to unseal: its wait is in the next step.
+        let of_voters = || {
+            self.position("restore")
+                .filter(|_| id == "unseal" && self.position("join").is_some())
+        };
+        let found = earlier::find_step(id, &steps).or_else(of_voters);
         let of_action = || {
             let kind = id.strip_prefix(UNTIL_ACTION)?;
             self.position(&self.actions().find(|it| it.kind == kind)?.step)

@@ -16,8 +16,6 @@ pub trait Safeguards: Sync {
     async fn has_stayed_sealed(&self, ctx: &Context) -> context::Result<bool>;
     /// Warns of what an outage of that many seconds breaks, and returns that for the question.
     async fn warn_of_outage(&self, ctx: &Context, seconds: Option<f64>) -> Option<String>;
-    /// Returns a runbook with a shorter outage than the named one.
-    fn find_faster_runbook(&self, name: &str) -> Option<&'static str>;
     /// Rolls the run back from its own process, unless that loses writes.
     async fn roll_back(&self, engine: &Engine<'_>, options: &RollbackOptions)
     -> Result<RunOutcome>;

@@ -72,6 +72,14 @@ pub struct Options {
     pub is_source: bool,
 }
 
+/// A release that gets the data of another one.
+#[derive(Debug)]
+pub(super) struct Successor {
+    pub(super) release: String,
+    /// What selects its members.
+    pub(super) selector: BTreeMap<String, String>,
+}
+
 /// A release of the chart in a cluster, reached through the API server alone.
 #[derive(Debug)]
 pub struct KubernetesPlatform {
@@ -101,8 +109,8 @@ pub struct KubernetesPlatform {
     renewed: Mutex<HashSet<String>>,
     /// The last list of the sealed source's data directory, with the SHA-256 of what the script printed.
     pub(super) sealed_manifest: AsyncMutex<Option<(String, DigestList)>>,
-    /// What selects the members of the release that this one's data moves to.
-    pub(super) successor: Option<BTreeMap<String, String>>,
+    /// The release that this one's data moves to.
+    pub(super) successor: Option<Successor>,
     /// True if the source is on `pebbledb`, once that is known.
     pub(super) source_on_pebbledb: OnceCell<bool>,
     /// True for a source on an external storage, which has no data volume.
@@ -215,7 +223,10 @@ impl KubernetesPlatform {
         Ok(Self {
             secrets: self.secrets.clone(),
             storage_pod: self.storage_pod.clone(),
-            successor: selector.and_then(|selector| selector.match_labels),
+            successor: selector.map(|it| Successor {
+                release: self.options.release.clone(),
+                selector: it.match_labels.unwrap_or_default(),
+            }),
             ..found
         })
     }

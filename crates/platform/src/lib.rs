@@ -47,7 +47,7 @@ pub use error::{Error, Result};
 pub use network::{ClosedServices, Network};
 pub use pebbledb::{PEBBLEDB_LOCK, is_pebbledb_file};
 pub use release::{
-    AUTOPILOT_INTERVAL, ClientService, ClusterRelease, LEAST_PEERS, PreviousRelease, RaftSwitch,
+    AUTOPILOT_INTERVALS, ClientService, ClusterRelease, LEAST_PEERS, PreviousRelease, RaftSwitch,
     Release, ReleaseChange, ReleaseControl, SwitchPlan, describe_unseal, find_auto_seal,
 };
 pub use repairs::{RaftFiles, RaftRevision, Repairs, ReturnToRaft};

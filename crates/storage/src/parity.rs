@@ -12,6 +12,8 @@ use super::digests::DigestSource;
 use super::error::Result;
 use super::snapshot::{RAFT_TLS, merge_digests, prefix_of};
 
+/// Autopilot's settings, which a run writes while it waits for new voters.
+const AUTOPILOT: &str = "core/raft/autopilot/configuration";
 /// The tables of file storage; true if the table may be empty.
 const TABLES: [(&str, bool); 4] = [
     ("core/mounts", false),
@@ -171,6 +173,7 @@ impl Classifier<'_> {
         } else if key == "core/lock"
             || key == RAFT_TLS
             || key.starts_with("core/leader/")
+            || key == AUTOPILOT
             || key.starts_with("core/versions/")
             // A server without a table of audit devices writes an empty one.
             || matches!(key, "core/audit" | "core/local-audit")
@@ -185,7 +188,7 @@ impl Classifier<'_> {
 
     fn add_changed(&mut self, key: &str) {
         // The server replaces a keyring after 24 hours, and a new leader takes the lock.
-        if key == RAFT_TLS || key == "core/lock" {
+        if matches!(key, RAFT_TLS | AUTOPILOT | "core/lock") {
             self.found.new.push(key.to_owned());
         // A busy server saves its keyring every few minutes. It could read the keyring, since it
         // serves. OpenBao 2.0 keeps its tables whole on Raft, so a new mount changes them.

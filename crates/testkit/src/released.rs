@@ -49,6 +49,12 @@ pub const ROUTES: &str = concat!(
     "/../../tests/released/54513589.tar.xz"
 );
 
+/// The archive with runs that keep clients out while they move child namespaces: `8a86ea01/…`.
+pub const ISOLATED: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../../tests/released/8a86ea01.tar.xz"
+);
+
 /// The files of a run with `--config`, which are on the server's volume.
 const RUN_ON_VOLUME: &str = "nodes/openbao-0/data/.baoctl/run";
 
@@ -66,6 +72,7 @@ pub fn read_file(name: &str) -> Vec<u8> {
         Some(("a1a95bef-schedules", name)) => (SCHEDULES, name),
         Some(("62831938", name)) => (OPERATIONS, name),
         Some(("54513589", name)) => (ROUTES, name),
+        Some(("8a86ea01", name)) => (ISOLATED, name),
         _ => (ARCHIVE, name),
     };
     let output = Command::new("tar")

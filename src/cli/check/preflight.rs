@@ -61,7 +61,7 @@ pub(super) async fn check_before_run(
     let (level, exit) = judge(&verdict);
     if exit == Exit::Done && plan.has("trial-restore") {
         let untried = "checks start no server: the run tries the new one before the outage, \
-                       and `--until test-keys` stops after that";
+                       and `--until record-keys` stops after that";
         ctx.note(Level::Info, untried);
     }
     ctx.note(level, verdict.to_string());

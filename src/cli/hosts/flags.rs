@@ -254,10 +254,10 @@ mod tests {
 
     #[test]
     fn limits_travel_with_the_consent_and_only_to_the_first_machine() {
-        let flags = read("migrate-raft --work-dir=/w --until=test-keys --max-outage=5s -y -vv");
+        let flags = read("migrate-raft --work-dir=/w --until=record-keys --max-outage=5s -y -vv");
         assert_eq!(
             flags.list_for("resume", &[]).join(" "),
-            "--work-dir=/w --until=test-keys --max-outage=5s --yes --verbose --verbose"
+            "--work-dir=/w --until=record-keys --max-outage=5s --yes --verbose --verbose"
         );
         assert_eq!(
             flags.list_for("join", &list_of_first()).join(" "),

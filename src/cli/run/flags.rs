@@ -26,7 +26,7 @@ pub struct RunArgs {
 
 impl RunArgs {
     /// True if the operator may be offered a choice.
-    pub(super) fn may_offer(&self) -> bool {
+    fn may_offer(&self) -> bool {
         !self.yes && !self.output.json && attach::can_ask()
     }
 

@@ -2,6 +2,7 @@
 
 use super::{Chain, ChainRun};
 use baoctl_actions::action::KeepWrites;
+use baoctl_core::earlier;
 
 /// The fewest characters of an id that name a run.
 const SHORTEST_ID: usize = 4;
@@ -94,7 +95,8 @@ impl Chain {
 
     /// A command names its newest run that changed something, also once that is rolled back.
     fn find_named(&self, name: &str) -> Result<&ChainRun, String> {
-        let fits = |it: &&ChainRun| it.runbook() == name || it.profile.is_started_by(name);
+        let names = [name, earlier::translate_runbook_name(name)];
+        let fits = |it: &&ChainRun| names.contains(&it.runbook()) || it.profile.is_started_by(name);
         let of_command = self.runs.iter().filter(fits);
         if let Some(run) = of_command.max_by_key(|it| it.has_changes || it.has_finished()) {
             return Ok(run);

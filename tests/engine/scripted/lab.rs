@@ -435,8 +435,7 @@ impl Lab {
         assert_eq!(world.release.replicas as usize, members.len());
         let (keys, expected) = if reseeded {
             let keys = world.key_sets.last().unwrap().clone();
-            let fresh = data_dir::fresh(&keys.name);
-            (keys, fresh)
+            (keys.clone(), data_dir::fresh(&keys.name))
         } else {
             (world.key_set("old"), entries)
         };
@@ -447,7 +446,8 @@ impl Lab {
             assert_eq!(server.open.as_ref(), Some(&keys.name), "{name}");
             let group = world.group_of(name).unwrap();
             assert!(group.votes(name), "{name} does not vote");
-            assert_eq!(group.peers.len(), members.len());
+            let watch = group.watches_for().as_secs();
+            assert_eq!((group.peers.len(), watch), (members.len(), 10));
             assert_eq!(world.group_id(name), world.group_id(MEMBERS[0]));
             let files = world.member(name).raft.as_ref().unwrap();
             assert_eq!(data_dir::essence(&files.entries), expected, "{name}");

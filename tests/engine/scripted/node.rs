@@ -379,6 +379,16 @@ impl Node for ScriptedNode {
         .await
     }
 
+    async fn stabilization_time(&self, token: &SecretString) -> Result<Duration> {
+        let token = token.expose_secret();
+        self.query("GET the stabilization", |world| {
+            world.authorised(&self.name, token)?;
+            let group = world.group_of(&self.name);
+            Ok(group.ok_or(Refusal::Status(400, "not raft"))?.watches_for())
+        })
+        .await
+    }
+
     async fn set_stabilization_time(
         &self,
         token: &SecretString,
@@ -453,32 +463,12 @@ impl Node for ScriptedNode {
         .await
     }
 
-    async fn delete_raw(&self, token: &SecretString, key: &str, _: &Armed) -> Result<()> {
-        let token = token.expose_secret();
-        self.act("DELETE raw", |world| {
-            world.read_raw(&self.name, token)?.remove(key);
-            Ok(())
-        })
-        .await
-    }
-
     async fn list(&self, token: &SecretString, path: &str) -> Result<Vec<String>> {
-        let Some(prefix) = path.strip_prefix("sys/raw/") else {
-            let namespaced = self.handle.now(|world| world.namespaced);
-            return self
-                .table(token, |old| match path {
-                    "sys/namespaces" if old && namespaced => vec!["child/".to_owned()],
-                    "child/sys/policies/acl" => vec!["default".to_owned()],
-                    _ => Vec::new(),
-                })
-                .await;
-        };
-        let token = token.expose_secret();
-        self.query("LIST raw", |world| {
-            let keys = world.read_raw(&self.name, token)?.keys();
-            Ok(keys
-                .filter_map(|key| key.strip_prefix(prefix).map(str::to_owned))
-                .collect())
+        let namespaced = self.handle.now(|world| world.namespaced);
+        self.table(token, |old| match path {
+            "sys/namespaces" if old && namespaced => vec!["child/".to_owned()],
+            "child/sys/policies/acl" => vec!["default".to_owned()],
+            _ => Vec::new(),
         })
         .await
     }
@@ -527,7 +517,7 @@ impl World {
     /// Returns the decrypted entries of a server with the raw endpoint.
     fn read_raw(&mut self, name: &str, token: &str) -> Answer<&mut data_dir::Entries> {
         self.authorised(name, token)?;
-        if !self.server(name).is_some_and(|server| server.isolated) {
+        if name != super::world::SCRATCH {
             return Err(Refusal::Status(404, "unsupported path"));
         }
         let files = self.member_mut(name).raft.as_mut();

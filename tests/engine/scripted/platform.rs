@@ -120,7 +120,7 @@ impl World {
             }
             let files = self.member(name).raft.as_ref();
             let broken = files.is_some_and(|files| data_dir::breaks(&files.entries));
-            let open = |server: &Server| server.open.is_some() && !server.isolated;
+            let open = |server: &Server| server.open.is_some();
             if broken && self.server(name).is_some_and(open) {
                 self.violation(format!("{name} serves what it will break on"));
             }
@@ -280,10 +280,6 @@ impl ReleaseControl for ScriptedPlatform {
         .await
     }
 
-    async fn is_isolated(&self) -> Result<bool> {
-        self.read(|world| world.release.isolated).await
-    }
-
     async fn release(&self) -> Result<Release> {
         self.read(|world| Release {
             storage: world.release.storage,
@@ -311,8 +307,7 @@ impl ReleaseControl for ScriptedPlatform {
     async fn is_switched(&self, switch: &RaftSwitch, _: &PreviousRelease) -> Result<bool> {
         self.read(|world| {
             let now = &world.release;
-            (now.storage, now.replicas, now.isolated)
-                == (StorageKind::Raft, switch.replicas, switch.isolated)
+            (now.storage, now.replicas) == (StorageKind::Raft, switch.replicas)
         })
         .await
     }
@@ -327,7 +322,6 @@ impl ReleaseControl for ScriptedPlatform {
         self.act("change the release", |world| {
             world.release.storage = StorageKind::Raft;
             world.release.replicas = switch.replicas;
-            world.release.isolated = switch.isolated;
             world.release.revision += 1;
             Ok(())
         })
@@ -355,7 +349,6 @@ impl ReleaseControl for ScriptedPlatform {
                 world.source
             };
             world.release.replicas = 1;
-            world.release.isolated = false;
             world.release.revision += 1;
             Ok(())
         })

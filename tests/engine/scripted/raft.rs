@@ -71,7 +71,7 @@ impl Group {
 
     fn remove(&mut self, peer: &str) {
         let (voted, until) = (self.votes(peer), Instant::now() + AUTOPILOT_LAG);
-        let watched = self.stabilization.unwrap_or(STABILIZATION_TIME);
+        let watched = self.watches_for();
         let due = self.peers.remove(peer).flatten().map(|it| it + watched);
         let due = due.filter(|it| !voted && *it < until);
         let listed = (due.unwrap_or(until), due.is_some());
@@ -87,13 +87,16 @@ impl Group {
         });
     }
 
+    /// Returns the time for which autopilot watches a new peer.
+    pub fn watches_for(&self) -> Duration {
+        self.stabilization.unwrap_or(STABILIZATION_TIME)
+    }
+
     pub fn votes(&self, name: &str) -> bool {
         match self.peers.get(name) {
             None => false,
             Some(None) => true,
-            Some(Some(joined)) => {
-                *joined + self.stabilization.unwrap_or(STABILIZATION_TIME) <= Instant::now()
-            }
+            Some(Some(joined)) => *joined + self.watches_for() <= Instant::now(),
         }
     }
 }
@@ -254,15 +257,18 @@ impl World {
         token: &str,
         time: Duration,
     ) -> Answer<()> {
-        let set = self.authorised(name, token)?;
+        self.authorised(name, token)?;
         if !self.is_active(name) {
             return Err(Refusal::Redirect);
         }
-        if set.name == "old" {
-            self.violation("the restored cluster got another stabilization");
-        }
         let id = self.group_id(name).unwrap();
-        self.groups.get_mut(&id).unwrap().stabilization = Some(time);
+        let group = self.groups.get_mut(&id).unwrap();
+        // A voter stays one.
+        let due = Instant::now().checked_sub(group.watches_for());
+        for joined in group.peers.values_mut() {
+            joined.take_if(|it| Some(*it) <= due);
+        }
+        group.stabilization = Some(time);
         Ok(())
     }
 

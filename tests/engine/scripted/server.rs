@@ -57,8 +57,6 @@ pub struct Server {
     pub dies: Option<Instant>,
     /// It answers nothing.
     pub hangs: bool,
-    /// It has the raw endpoint, and clients cannot reach it.
-    pub isolated: bool,
     /// When its last write after a seal is done.
     pub drained: Option<Instant>,
     /// Its settings and its memory, in a cluster whose version, seal or keys change.
@@ -81,7 +79,6 @@ impl Server {
             seals: None,
             dies: None,
             hangs: false,
-            isolated: false,
             drained: None,
             process: Process::default(),
         }
@@ -316,7 +313,7 @@ impl World {
             self.server_mut(name).unwrap().open = Some(wanted);
             let files = self.member(name).raft.as_ref();
             if server_is_raft && files.is_some_and(|files| data_dir::breaks(&files.entries)) {
-                if !self.server(name).unwrap().isolated {
+                if name != SCRATCH {
                     self.violation(format!("{name} broke before its clients' eyes"));
                 }
                 self.stop(name);

@@ -102,8 +102,6 @@ pub struct Release {
     pub storage: StorageKind,
     pub replicas: u32,
     pub revision: u32,
-    /// A new server has the raw endpoint, and clients cannot reach it.
-    pub isolated: bool,
 }
 
 #[allow(clippy::struct_excessive_bools)] // Each is a fact of its own.
@@ -207,7 +205,6 @@ impl World {
                 storage: StorageKind::File,
                 replicas: 1,
                 revision: 1,
-                isolated: false,
             },
             secrets: HashMap::from([(SecretName::Unseal, secret)]),
             key_sets: vec![old],
@@ -597,7 +594,6 @@ impl World {
             .map(|set| (set.shares.len(), set.threshold));
         let mut server = Server::new(id, storage, counts);
         server.open = self.opens(name, storage).filter(|_| self.auto_seal);
-        server.isolated = name == SCRATCH || self.release.isolated;
         self.member_mut(name).server = Some(server);
         Ok(())
     }

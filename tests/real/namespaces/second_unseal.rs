@@ -21,7 +21,7 @@ const PANICS: [&str; 3] = [
     "do not restart",
     "docs moved-by-hand",
 ];
-const DIRECT: [&str; 2] = ["--runbook=migrate-raft-direct", "--voters=1"];
+const SINGLE: [&str; 1] = ["--voters=1"];
 const CONSENT: [&str; 2] = ["--yes", "--confirm-outage=local"];
 
 fn locate_data(target: &TestTarget) -> PathBuf {
@@ -59,7 +59,7 @@ fn move_by_hand(storage: &str) -> TestTarget {
     release["bao"] = json!(pebbledb::bao());
     release["history"][0]["storage"] = json!(storage);
     let settings = if storage == "raft" {
-        release["history"][0]["switch"] =
+        release["history"][0]["apply"] =
             json!({"replicas": 1, "max_entry_size": null, "performance_multiplier": 1});
         json!({"path": data, "node_id": FIRST, "performance_multiplier": "1"})
     } else {
@@ -139,7 +139,7 @@ fn full_no_command_vouches_for_a_cluster_whose_next_unseal_panics_and_the_cure_w
         .unwrap();
     }
     target
-        .run(&[&MIGRATE[..], &DIRECT, &["--lose-writes-of=raft"]].concat())
+        .run(&[&MIGRATE[..], &SINGLE, &["--lose-writes-of=raft"]].concat())
         .expect_code(0);
     restart(&target);
     let first = call(&target, "GET", "team/shop/first", &Value::Null);
@@ -149,7 +149,7 @@ fn full_no_command_vouches_for_a_cluster_whose_next_unseal_panics_and_the_cure_w
 #[test]
 fn full_such_a_pebbledb_store_is_refused_before_and_after_a_restart() {
     let target = move_by_hand("pebbledb");
-    let migrate = [&MIGRATE[..], &DIRECT].concat();
+    let migrate = [&MIGRATE[..], &SINGLE].concat();
     target.run(&["check"]).expect_code(5).expect_words(&PANICS);
     target.run(&migrate).expect_code(5).expect_words(&PANICS);
     restart(&target);
@@ -167,7 +167,7 @@ fn scratch_node_that_dies_is_reported_at_once_with_its_log() {
     esac"#;
     let target = wrapped_source(&work::bao(), script, &[]);
     let began = Instant::now();
-    let failed = target.run(&[&MIGRATE[..], &DIRECT].concat());
+    let failed = target.run(&[&MIGRATE[..], &SINGLE].concat());
     assert_ne!(
         failed
             .expect_words(&["panic: of this test", "Do not restart"])

@@ -178,7 +178,7 @@ fn deletion_in_files_that_were_moved_back_is_not_taken_for_a_write_on_raft() {
 fn open_run_whose_fence_is_gone_is_not_resumed() {
     let volume = Volume::stopped(&[]);
     let old = volume.read_config();
-    volume.migrate(&["--until=migrate"]).expect_code(0);
+    volume.migrate(&["--until=init"]).expect_code(0);
     volume.move_back();
     volume.write_config(&old);
     assert_eq!(volume.ask("file", "PUT", LATER), 204);
@@ -192,7 +192,7 @@ fn open_run_whose_fence_is_gone_is_not_resumed() {
 fn new_run_takes_the_data_from_behind_the_fence_of_a_lost_journal() {
     let volume = Volume::stopped(&[]);
     let (old, before) = (volume.read_config(), volume.read_own());
-    volume.migrate(&["--until=switch"]);
+    volume.migrate(&["--until=apply"]);
     assert_eq!(volume.read_config(), old);
     volume.assert_no_start(OLD);
     volume.switch_by_hand(&volume.data());
@@ -220,7 +220,7 @@ fn new_run_takes_the_data_from_behind_the_fence_of_a_lost_journal() {
 #[test]
 fn rollback_of_a_refused_run_does_not_pass_over_the_fence_of_another() {
     let (volume, other) = (Volume::stopped(&[]), Volume::stopped(&[]));
-    volume.migrate(&["--until=switch"]);
+    volume.migrate(&["--until=apply"]);
     volume.change("rm -r .baoctl");
     volume
         .migrate(&["--keys-file", &other.keys_file()])
@@ -395,7 +395,7 @@ fn old_configuration_that_returns_is_switched_again_or_named() {
 #[test]
 fn store_that_appears_in_an_open_run_does_not_get_behind_the_fence() {
     let volume = Volume::stopped(&[]);
-    volume.migrate(&["--until=test-keys"]).expect_code(0);
+    volume.migrate(&["--until=record-keys"]).expect_code(0);
     volume.copy_by_hand("raft", &volume.data());
     let resumed = volume.run(&["resume", "--yes"]);
     resumed.expect_words(&["has got a Raft store since the checks"]);

@@ -102,6 +102,23 @@ fn continue_run(name: &'static str, before: Option<Served>, after: Served) {
     }
 }
 
+#[test]
+fn run_that_has_not_moved_its_child_namespaces_resumes_and_rolls_back() {
+    for state in ["initialised", "restored"] {
+        let start = || ReleasedRun::unpack("8a86ea01/namespaces", state);
+        let run = start();
+        run.succeed(&["resume"]);
+        let config = fs::read_to_string(run.file("nodes/openbao-0/config.hcl")).unwrap();
+        assert!(!config.contains("raw_storage_endpoint"), "{config}");
+        run.clean_up_and_expect(MOVED);
+        drop(run);
+        let run = start();
+        run.succeed(&["rollback"]);
+        run.assert_serves(OLD.0, OLD.1);
+        run.assert_children_serve();
+    }
+}
+
 macro_rules! recorded {
     ($($module:ident: $name:literal, $before:expr, $after:expr;)+) => {$(
         mod $module {

@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::target::{MIGRATE, RESUME, TestTarget, wait};
 
 const FIRST: &str = "openbao-0";
-const DIRECT: [&str; 2] = ["--voters=1", "--runbook=migrate-raft-direct"];
+const SINGLE: [&str; 1] = ["--voters=1"];
 
 fn data(target: &TestTarget) -> PathBuf {
     target.work().join("nodes/openbao-0/data")
@@ -37,7 +37,7 @@ fn serving_source_is_not_sealed_until_it_has_written_its_table_again() {
     let table = data(&target).join("core/_mounts");
     let older = fs::read(&table).unwrap();
     let secret = write_probe(&target);
-    let migrate = [&MIGRATE[..], &DIRECT].concat();
+    let migrate = [&MIGRATE[..], &SINGLE].concat();
     let checks = |words: &[&str]| {
         target.run(&["check"]).expect_code(5).expect_words(words);
     };
@@ -65,7 +65,7 @@ fn serving_source_is_not_sealed_until_it_has_written_its_table_again() {
     send(&target, "PUT", "probe/a", &json!({"v": "kept"}));
     fs::write(data(&target).join("core/_mounts.temp"), "").unwrap();
     target
-        .run(&[&RESUME[..], &["--until=test-keys"]].concat())
+        .run(&[&RESUME[..], &["--until=record-keys"]].concat())
         .expect_code(0);
 
     fs::write(&table, older).unwrap();
@@ -99,7 +99,7 @@ fn each_empty_or_missing_file_of_a_stopped_source_is_named() {
         "namespaces/{}/{table}",
         child.unwrap().file_name().display()
     );
-    let check = ["check", DIRECT[1]];
+    let check = ["check", "--runbook=migrate-raft"];
     for (name, is_missed) in [
         (table, true),
         (&child, false),
@@ -154,7 +154,7 @@ fn value_near_the_limit_of_raft_can_grow_and_is_named_when_it_nears_the_new_one(
         );
     };
     write(1_040_000);
-    target.run(&[&MIGRATE[..], &DIRECT].concat()).expect_code(0);
+    target.run(&[&MIGRATE[..], &SINGLE].concat()).expect_code(0);
     write(1_060_000);
     let checked = target.run(&["check"]);
     checked.expect_code(0);

@@ -20,15 +20,7 @@ const FIRST: &str = "openbao-0";
 fn cluster(seal: Option<&Seal>) -> TestTarget {
     let flags = ["--entries=20", "--shares=3", "--threshold=2"];
     let target = seal.map_or_else(|| TestTarget::with_source(&flags), Seal::source);
-    run(
-        &target,
-        &[
-            "migrate-raft",
-            "--runbook=migrate-raft-direct",
-            "--voters=1",
-        ],
-    )
-    .expect_code(0);
+    run(&target, &["migrate-raft", "--voters=1"]).expect_code(0);
     for path in ["legacy/kept", "legacy/victim"] {
         call(&target, "POST", path, &json!({"v": "stored"}));
     }

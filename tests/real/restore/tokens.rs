@@ -82,7 +82,7 @@ fn full_token_that_does_not_fit_is_replaced_by_one_that_outlasts_kills_and_is_re
         let flags = [
             "--keys-file",
             &target.keys_file(token),
-            "--until=test-keys",
+            "--until=record-keys",
             "--json",
         ];
         restore(&target, &file, &flags)

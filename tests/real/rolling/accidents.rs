@@ -478,11 +478,7 @@ fn full_sealed_and_paused_members_keep_their_stores() {
 fn full_only_voter_with_another_id_or_address_in_raft_gets_its_own() {
     // Its work directory has room for three members.
     let target = TestTarget::with_source(&["--entries=20", "--shares=1", "--threshold=1"]);
-    let migrate = [
-        "migrate-raft",
-        "--runbook=migrate-raft-direct",
-        "--voters=1",
-    ];
+    let migrate = ["migrate-raft", "--voters=1"];
     run(&target, &migrate).expect_code(0);
     store_peer(&target, "node1", |it| &it["members"][0]["cluster_port"]);
     let check = assert_verdict(

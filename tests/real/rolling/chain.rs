@@ -40,15 +40,7 @@ fn expect_that_history_reads_the_old_data(target: &TestTarget) {
 
 fn migrated() -> TestTarget {
     let target = wrapped_source(&work::bao(), "", &["--shares=1", "--threshold=1"]);
-    run(
-        &target,
-        &[
-            "migrate-raft",
-            "--runbook=migrate-raft-direct",
-            "--voters=1",
-        ],
-    )
-    .expect_code(0);
+    run(&target, &["migrate-raft", "--voters=1"]).expect_code(0);
     target
 }
 
@@ -124,7 +116,7 @@ fn chain_is_rolled_back_run_by_run_to_file_storage() {
     );
     target
         .run(&["status"])
-        .expect_words(&["migrate-raft-direct: rolled back"]);
+        .expect_words(&["migrate-raft: rolled back"]);
     run(&target, &["cleanup", "--all", "--grace=0s"]).expect_code(0);
     target.assert_data("openbao-0");
 }
@@ -236,7 +228,7 @@ fn full_copies_of_a_lost_cluster_outlast_its_restore_and_each_cleanup() {
     };
 
     fs::copy(file("backup.snap"), file("own.snap")).unwrap();
-    restore("backup.snap", &["--until=switch"]);
+    restore("backup.snap", &["--until=apply"]);
     run(&target, &["rollback"]).expect_code(0);
     run(&target, &["cleanup", "--all", "--grace=0s"])
         .expect_code(5)

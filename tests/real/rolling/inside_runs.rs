@@ -158,7 +158,7 @@ fn full_restart_waits_for_the_repair_of_a_store_and_of_a_stale_deployment() {
 #[test]
 fn full_repair_inside_a_migration_finds_the_stashed_key() {
     let target = wrapped_source(&work::bao(), "", &[]);
-    let route = ["--runbook=migrate-raft-direct", "--until=migrate"];
+    let route = ["--until=init"];
     target.run(&[&MIGRATE[..], &route].concat()).expect_code(0);
     // So are the Secrets between the unseal and the return of the key.
     let (platform, armed) = (target.platform(), crate::behaviour::armed());

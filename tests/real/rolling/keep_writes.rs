@@ -28,7 +28,7 @@ fn client(target: &TestTarget) -> impl Fn(&str, Option<Value>) -> Option<Value> 
 }
 
 fn migrate(target: &TestTarget, voters: &str) {
-    let route = ["--runbook=migrate-raft-direct", "--voters", voters];
+    let route = ["--voters", voters];
     target.run(&[&MIGRATE[..], &route].concat()).expect_code(0);
 }
 

@@ -10,11 +10,7 @@ use crate::target::baoctl;
 
 const FIRST: &str = "openbao-0";
 const CLEANUP: [&str; 3] = ["cleanup", "--all", "--grace=0s"];
-const ONE_VOTER: [&str; 3] = [
-    "migrate-raft",
-    "--runbook=migrate-raft-direct",
-    "--voters=1",
-];
+const ONE_VOTER: [&str; 2] = ["migrate-raft", "--voters=1"];
 
 /// Removes the store and the log of a member. What was moved aside stays.
 fn lose_store(target: &TestTarget, member: &str) {
@@ -39,7 +35,7 @@ fn serve_after_a_copy_of_the_journal(target: &TestTarget, start: &[&str]) -> (Ve
     let keys = target.keys_file(&target.token());
     run(
         target,
-        &[start, &["--until=switch", "--keys-file", &keys]].concat(),
+        &[start, &["--until=apply", "--keys-file", &keys]].concat(),
     )
     .expect_code(9);
     let older = fs::read(target.journal()).unwrap();

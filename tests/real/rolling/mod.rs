@@ -56,7 +56,7 @@ fn cluster_with_standby_reads() -> TestTarget {
 fn cluster_with(voters: &str, flags: &[&str]) -> TestTarget {
     let source = ["--voters", voters, "--shares=1", "--threshold=1"];
     let target = wrapped_source(&work::bao(), "", &source);
-    let route = ["--runbook=migrate-raft-direct", "--voters", voters];
+    let route = ["--voters", voters];
     let output = target.run(&[&MIGRATE[..], &route, flags].concat());
     output.expect_code(0).expect_words(&[
         "baoctl migrate-seal",
@@ -237,7 +237,7 @@ fn file_storage_and_an_unhealthy_cluster_are_refused() {
 #[test]
 fn export_of_a_migration_has_what_clients_wrote_until_the_members_stopped() {
     let target = TestTarget::with_source(&["--entries", "200"]);
-    run(&target, &["migrate-raft", "--runbook=migrate-raft-direct"]).expect_code(0);
+    run(&target, &["migrate-raft"]).expect_code(0);
     let (export, last) = (target.path("new.snap"), target.path("new.snap.last"));
     let export = export.to_str().unwrap();
     std::fs::write(&last, "mine").unwrap();

@@ -75,7 +75,7 @@ fn check_names_a_patch_whose_new_standbys_would_answer_a_rekey_without_a_token()
 #[test]
 fn full_consistent_reads_survive_a_resume_a_repair_new_keys_a_seal_and_an_upgrade() {
     let target = wrapped_source(&work::bao(), "", &["--shares=1", "--threshold=1"]);
-    run(&target, &["migrate-raft", "--until=test-keys"]).expect_code(0);
+    run(&target, &["migrate-raft", "--until=record-keys"]).expect_code(0);
     with_writer(&target, || {
         assert_compared(&run(&target, &["resume", "--json"]).expect_code(0).summary());
     });
@@ -126,16 +126,7 @@ fn full_consistent_reads_survive_a_resume_a_repair_new_keys_a_seal_and_an_upgrad
 #[test]
 fn full_scale_gives_consistent_reads_to_the_first_member_too_and_a_rollback_keeps_the_writes() {
     let target = TestTarget::with_source(&["--entries=100"]);
-    run(
-        &target,
-        &[
-            "migrate-raft",
-            "--runbook=migrate-raft-direct",
-            "--voters=1",
-            "--standby-reads",
-        ],
-    )
-    .expect_code(0);
+    run(&target, &["migrate-raft", "--voters=1", "--standby-reads"]).expect_code(0);
     run(&target, &["scale"])
         .expect_code(0)
         .expect_words(&["one election"]);

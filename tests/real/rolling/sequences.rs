@@ -277,7 +277,7 @@ fn replace_shares(target: &TestTarget, old: &str) -> String {
 fn killed_rollback_continues_with_the_old_shares_that_it_was_given() {
     let source = ["--voters=1", "--shares=1", "--threshold=1", "--entries=20"];
     let target = TestTarget::with_source(&source);
-    let route = ["--runbook=migrate-raft-direct", "--voters=1"];
+    let route = ["--voters=1"];
     target.run(&[&MIGRATE[..], &route].concat()).expect_code(0);
     let old = target.keys_file(&target.token());
     let new = replace_shares(&target, &old);
@@ -521,12 +521,7 @@ fn unseal_secret_that_was_empty_before_the_run_stays_so() {
             .write_secret(SecretName::Unseal, &secret, &armed()),
     )
     .unwrap();
-    let route = [
-        "--runbook=migrate-raft-direct",
-        "--voters=1",
-        "--keys-file",
-        &keys,
-    ];
+    let route = ["--voters=1", "--keys-file", &keys];
     target.run(&[&MIGRATE[..], &route].concat()).expect_code(0);
     assert!(target.keys(SecretName::Unseal).is_none());
     run(&target, &["rollback", "--lose-writes"]).expect_code(0);

@@ -90,11 +90,7 @@ fn status_without_a_token_says_that_no_request_was_tried() {
         fs::write(&secret, whole).unwrap();
     };
     assert_needs_token();
-    let route = [
-        "migrate-raft",
-        "--runbook=migrate-raft-direct",
-        "--voters=1",
-    ];
+    let route = ["migrate-raft", "--voters=1"];
     run(&target, &route).expect_code(0);
     assert_needs_token();
 }

@@ -12,7 +12,7 @@ use crate::seals::Seal;
 use crate::target::{CommandOutput, MIGRATE, ROLLBACK, TestTarget, soon, wait};
 use crate::work;
 
-const DIRECT: &str = "--runbook=migrate-raft-direct";
+const DIRECT: &str = "--runbook=migrate-raft";
 const OWN_ISSUER: &str = "https://bao.example.com";
 const SCALE: [&str; 3] = ["scale", "--yes", "--confirm-outage=local"];
 

@@ -3,6 +3,9 @@
 use super::prelude::*;
 use super::support::cluster::start_and_unseal;
 use super::support::keys::current_keys;
+use super::support::promotion::{
+    PROMOTION_CALLS, await_promotion, describe_promotion_undo, undo_promotion,
+};
 use super::support::restart::restart_twice_unsealed;
 use super::support::voters::{count_voters, observe_voters};
 use baoctl_checks::context::AwaitedPromotion;
@@ -14,7 +17,7 @@ pub struct AwaitVoters {
 }
 
 /// Seconds until new peers vote, as measured.
-const STABILIZATION: f64 = 4.0;
+const STABILIZATION: f64 = 1.0;
 /// Seconds after which a healthy peer votes: the server watches it for 10 s, then the autopilot's round comes.
 const PROMOTION: u64 = 15;
 
@@ -33,15 +36,17 @@ impl Action for AwaitVoters {
     }
 
     async fn describe(&self, _: &Context) -> Result<Vec<String>> {
-        Ok(calls![
+        let mut calls = calls![
             "each member that is down or sealed: start and unseal",
             "leader: GET sys/storage/raft/configuration",
             "leader: GET sys/storage/raft/autopilot/state",
-        ])
+        ];
+        calls.extend(calls![if self.voters > 1 => "{PROMOTION_CALLS}"]);
+        Ok(calls)
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        if self.needs_to_wait(ctx).await? {
+        if ctx.state.has_shortened_stabilization() || self.needs_to_wait(ctx).await? {
             return Ok(Observation::Pending);
         }
         Observation::from_readiness(observe_voters(ctx, self.voters).await)
@@ -69,7 +74,7 @@ impl Action for AwaitVoters {
         };
         let what = count_voters(self.voters);
         let (limit, pause) = (Duration::from_mins(3), Duration::from_millis(100));
-        let evidence = ctx.wait_for(&what, limit, pause, &observe).await?;
+        let evidence = await_promotion(ctx, (&what, limit), &observe, &armed).await?;
         // Other runs do that when they compare the entries. A reseed has none to compare.
         if ctx.has_action("abandon-data") && voters == ctx.platform.members() {
             restart_twice_unsealed(ctx, &keys, &armed).await?;
@@ -83,5 +88,13 @@ impl Action for AwaitVoters {
         let evidence = ctx.wait_for(&what, limit, pause, &observe).await?;
         let awaited = AwaitedPromotion { seconds: PROMOTION };
         Ok(evidence.with(&awaited).into())
+    }
+
+    fn describe_undo(&self, ctx: &Context) -> Result<Vec<String>> {
+        Ok(describe_promotion_undo(ctx))
+    }
+
+    async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
+        Ok(undo_promotion(ctx, &armed).await)
     }
 }

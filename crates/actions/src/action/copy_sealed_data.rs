@@ -63,8 +63,9 @@ impl Action for CopySealedData {
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         check_source_is_sealed(ctx).await?;
         let (copied, seal_material) = make_sealed_copy(ctx, self.include_raft_tls, None).await?;
-        // A database can end a list early without an error. `write-store` copies again itself.
-        if ctx.has_external_storage() && !ctx.has_action("write-store") {
+        // A database can end a list early without an error. In place, `write-store` copies again itself.
+        let is_copied_again = ctx.has_action("write-store") && !ctx.origin().is_apart();
+        if ctx.has_external_storage() && !is_copied_again {
             let second = read_manifest(ctx, SourceState::Sealed).await?;
             ensure!(
                 Some(second.sha256()) == copied.manifest_digest,

@@ -108,6 +108,7 @@ pub use support::{
     credentials, last_writes, lost_writes, mounts, new_cluster, previous_release, rollback_trial,
     served_store,
 };
+pub use trial_store::OTHER_MIGRATIONS;
 pub use verify_keys::VerifyKeys;
 
 kinds::table! { |planned|
@@ -363,9 +364,10 @@ kinds::table! { |planned|
         FollowUp("unseal: {key: old}", "the data would stay sealed"),
         FollowUp("compare-entries", "missing entries would go unnoticed");
 
-    /// Moves the mount tables of child namespaces to where a Raft server reads them.
+    /// Ends the move of child namespaces in an earlier runbook.
+    #[schemars(skip)]
     MoveNamespaces {
-        /// The step to repeat from if the server restarts before the move is complete.
+        /// The step to repeat from if the server has the tables of file storage.
         #[serde(rename = "rewind-to")]
         rewind_to: String,
     }: "move-namespaces", Change, Ordered, []

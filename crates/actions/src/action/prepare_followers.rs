@@ -57,13 +57,14 @@ impl Action for PrepareFollowers {
         let inspected = join_all(nodes.keys().map(|it| check_no_raft_files(ctx, it))).await;
         inspected.into_iter().collect::<Result<()>>()?;
         let mut evidence = evidence(&FollowerNodes { nodes });
-        // The least has the least of an image's pull. Beside another release, followers start
-        // before the outage.
+        // The least has the least of an image's pull. Only a temporary cluster starts its followers
+        // during the outage, unless that is in another release.
+        let is_in_outage = ctx.has_action("restore") && !ctx.origin().is_other_release();
         let least = attach.into_iter().reduce(f64::min);
-        if let Some(seconds) = least.filter(|it| *it > 0.0 && !ctx.origin().is_other_release()) {
+        if let Some(seconds) = least.filter(|it| *it > 0.0 && is_in_outage) {
             let message = format!(
                 "a follower's volumes take about {seconds:.0}s to attach: each follower that starts during the \
-                 outage adds that. With --runbook migrate-raft-fast, none does"
+                 outage adds that. With the default runbook, none does"
             );
             ctx.note(Level::Info, message);
             evidence = evidence.with(&AttachTime { seconds });

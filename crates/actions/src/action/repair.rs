@@ -22,6 +22,7 @@ pub use self::small_cures::unseal_members;
 use super::prelude::*;
 use super::support::cluster::broken_label;
 use super::support::made_token::discard_made_token;
+use super::support::promotion::{PROMOTION_CALLS, describe_promotion_undo, undo_promotion};
 use super::support::release::start_dependents;
 
 const SAVE_STORES: &str = "save-stores";
@@ -154,7 +155,8 @@ impl Action for Repair {
             }
             Self::Rejoin if ctx.rewrites_cluster() => calls![
                 "{first}: start, unseal",
-                "each other member: start, join, unseal"
+                "each other member: start, join, unseal",
+                "{PROMOTION_CALLS}",
             ],
             Self::Save => calls![
                 "with a leader: GET sys/storage/raft/snapshot",
@@ -164,7 +166,8 @@ impl Action for Repair {
                 "without a leader: move all Raft files aside, and write a store for {first} alone"
             ],
             Self::Rejoin => calls![
-                "each broken member: PUT sys/storage/raft/remove-peer, move its Raft files aside, restart, join, unseal"
+                "each broken member: PUT sys/storage/raft/remove-peer, move its Raft files aside, restart, join, unseal",
+                "{PROMOTION_CALLS}",
             ],
         })
     }
@@ -225,13 +228,16 @@ impl Action for Repair {
             Self::Examine => {
                 calls![if ctx.find::<Diagnosis>().is_none() => "remove the scratch node"]
             }
-            Self::Plan | Self::Rejoin => Vec::new(),
+            Self::Rejoin => describe_promotion_undo(ctx),
+            Self::Plan => Vec::new(),
         })
     }
 
     async fn undo(&self, ctx: &Context, armed: Armed) -> Result<Remark> {
         if *self == Self::Recover {
             return quorum::return_stores(ctx, &armed).await;
+        } else if *self == Self::Rejoin {
+            return Ok(undo_promotion(ctx, &armed).await);
         } else if *self == Self::Examine {
             ctx.platform.discard_scratch(&armed).await?;
             let task = discard_made_token(ctx, &armed).await?;

@@ -6,16 +6,16 @@
 
 use std::collections::BTreeSet;
 use std::iter::chain;
+use std::path::Path;
 use std::sync::OnceLock;
 
 use tokio::time::Instant;
 
 use super::prelude::*;
 use super::support::cluster::{await_status, reset_cluster, start_members, voter_processes};
-use super::support::parity::exact::check_converted_snapshot;
 use super::support::release::check_automation_is_suspended;
 use super::support::run_files::{SealedCopyFiles, hash_run_file};
-use super::support::sealed_copy::ensure_sealed_copy;
+use super::support::sealed_copy::{ensure_sealed_copy, prepare_restore};
 use super::support::served_store::check_store_has_not_served;
 use super::support::source::check_copy_is_newest;
 use baoctl_bao::SealStatus;
@@ -275,6 +275,11 @@ impl Action for Restore {
         )))
     }
 
+    async fn read_before(&self, ctx: &Context) -> Result<Evidence> {
+        let splits = ctx.fact::<Source>()?.namespaces > 0 && !is_restarting_only_voter(ctx)?;
+        Ok(Evidence::default().with_optional(splits.then_some(SplitTables {})))
+    }
+
     fn estimate(&self, estimate: &mut EstimateBuilder) {
         let timings = estimate.timings;
         let work = (timings.restore - SLEEP).max(0.0);
@@ -299,14 +304,20 @@ impl Action for Restore {
         }
         check_copy_is_newest(ctx).await?;
         let copied = ensure_sealed_copy(ctx).await?;
-        let exact = check_converted_snapshot(ctx).await?;
-        let evidence = send_snapshot(ctx, &copied, &armed).await?;
+        let (snapshot, exact) = prepare_restore(ctx).await?;
+        let evidence = send_snapshot(ctx, &copied, &snapshot, &armed).await?;
+        baoctl_core::files::remove_file(&ctx.file(CLUSTER_SNAPSHOT))?;
         Ok(evidence.with(&exact).into())
     }
 }
 
 /// Sends the snapshot to the temporary cluster, and waits until the voters have its data.
-async fn send_snapshot(ctx: &Context, copied: &SealedCopy, armed: &Armed) -> Result<Evidence> {
+async fn send_snapshot(
+    ctx: &Context,
+    copied: &SealedCopy,
+    snapshot: &Path,
+    armed: &Armed,
+) -> Result<Evidence> {
     // Nothing was sent yet: a check that fails for a transient reason is repeated.
     let check = async || {
         check_automation_is_suspended(ctx).await?;
@@ -317,9 +328,8 @@ async fn send_snapshot(ctx: &Context, copied: &SealedCopy, armed: &Armed) -> Res
     let (leader, token) = ctx.wait_for(what, REACTION, pause, check).await?;
     let voters: VoterProcesses = ctx.fact()?;
     let node = ctx.node(&leader)?;
-    let snapshot = SealedCopyFiles::of(ctx).snapshot;
     let lines = count_restored_lines(ctx, &leader).await;
-    let sent = node.restore_snapshot(&token, &snapshot, ctx.meter.as_ref(), armed);
+    let sent = node.restore_snapshot(&token, snapshot, ctx.meter.as_ref(), armed);
     if let Err(error) = sent.await {
         // After an error response the node is unchanged: the next attempt checks it again.
         if !error.is_outcome_unknown() {

@@ -79,9 +79,13 @@ impl Action for RouteToAll {
     }
 }
 
-/// Returns the name under which the Services of the source lead to the new cluster.
-fn successor(ctx: &Context) -> String {
-    ctx.platform.target().release
+/// Returns where the Services of the source lead: to the new release, or its first member until the others are unsealed.
+fn successor(ctx: &Context) -> Result<String> {
+    let is_narrowed = ctx.replicas > 1 && ctx.has_action("route-to-all");
+    if is_narrowed && ctx.find_action("route-to-all").is_none() {
+        return ctx.first();
+    }
+    Ok(ctx.platform.target().release)
 }
 
 #[async_trait]
@@ -94,7 +98,7 @@ impl Action for TakeServices {
             return Ok(None);
         };
         for service in source.client_services().await? {
-            if let Err(error) = release.try_route(&service.name, &successor(ctx)).await {
+            if let Err(error) = release.try_route(&service.name, &successor(ctx)?).await {
                 return Ok(Some(format!(
                     "--take-services would fail: {error}. Allow that change, then repeat the command"
                 )));
@@ -118,11 +122,11 @@ impl Action for TakeServices {
             let why = "clients need the new address, without --take-services";
             return Ok(Observation::NotApplicable(why.to_owned()));
         }
-        observe_routes(&ctx.of_source(), Some(successor(ctx))).await
+        observe_routes(&ctx.of_source(), Some(successor(ctx)?)).await
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
-        let routed = route_clients(&ctx.of_source(), Some(successor(ctx)), &armed).await?;
+        let routed = route_clients(&ctx.of_source(), Some(successor(ctx)?), &armed).await?;
         Ok(Evidence::new(routed).into())
     }
 

@@ -108,6 +108,11 @@ impl Action for PreviewSwitch {
     }
 
     async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {
+        if self.replicas < ctx.replicas && ctx.state.was_done_earlier("preview-switch") {
+            // What keeps the followers from starting would show only after the outage.
+            let whole = raft_switch(ctx, ctx.replicas);
+            ctx.platform.preview_switch(&whole).await?;
+        }
         let switch = raft_switch(ctx, self.replicas);
         let plan = ctx.platform.preview_switch(&switch).await?;
         // The first preview comes before the operator's consent.

@@ -80,22 +80,11 @@ impl Action for TrialRestore {
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         let origin = ctx.origin();
-        let (data, timings) = if origin == DataOrigin::Snapshot {
-            let snapshot = ctx.fact::<Snapshot>()?.with_given_path(ctx);
-            (TrialData::Snapshot(snapshot), Timings::default())
-        } else {
-            let backup: Backup = ctx.fact()?;
-            let timings = backup.timings;
-            if origin.is_on_raft() {
-                (TrialData::Snapshot(backup.into_snapshot()), timings)
-            } else {
-                (TrialData::LiveArchive(backup.archive), timings)
-            }
-        };
+        let data = TrialData::of_source(ctx)?;
+        let timings = ctx.find::<Backup>().map_or_default(|it| it.timings);
         let trial = run_trial_restore(ctx, data, None, timings, &armed).await?;
         let mut timings = trial.timings;
-        if timings.store.is_some() && writes_store(ctx) {
-            // `trial-store` has nothing left to do.
+        if ctx.children == ChildNamespaces::Moved {
             check_tables_split(ctx).await?;
         }
         if origin.is_on_raft() {

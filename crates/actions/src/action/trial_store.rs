@@ -2,17 +2,34 @@
 //!
 //! With unseal shares, `trial-restore` has done that, unless its store has failed.
 
+use itertools::Itertools;
+
 use super::prelude::*;
 use super::support::run_files::STORE_SNAPSHOT;
 use super::support::scratch_node::start_on_store;
 use super::support::trial::{
-    TrialData, check_cluster_id, check_tables_split, convert_copy, explain_outdated_trial,
-    raft_tls_of, remove_scratch, undo_trial,
+    TrialData, check_cluster_id, convert_copy, explain_outdated_trial, raft_tls_of, remove_scratch,
+    undo_trial,
 };
 use baoctl_storage::EntryFilter;
 
 /// See [`super::ActionSpec::TrialStore`].
 pub struct TrialStore;
+
+/// The runbooks of a migration in which OpenBao writes the store. Their outages are longer.
+pub const OTHER_MIGRATIONS: [&str; 2] = ["migrate-by-restore", "operator-migrate"];
+
+/// Says how to continue after a failed trial.
+fn describe_fallback(ctx: &Context) -> String {
+    let others = match ctx.origin() {
+        DataOrigin::Snapshot => &["restore-snapshot"][..],
+        origin if origin.is_other_release() => return "roll back".to_owned(),
+        _ => &OTHER_MIGRATIONS,
+    };
+    let name = |runbook| format!("`--runbook {runbook} --voters {}`", ctx.replicas);
+    let others = others.iter().map(name).join(" or ");
+    format!("roll back, and start again with {others}, where `bao` writes the store")
+}
 
 fn evidence(ctx: &Context, timings: &Timings) -> Evidence {
     let summary = if ctx.lacks_keys() {
@@ -26,12 +43,7 @@ fn evidence(ctx: &Context, timings: &Timings) -> Evidence {
 /// Unseals a scratch node on a store of the backup, and measures that.
 async fn open_store(ctx: &Context, armed: &Armed) -> Result<Timings> {
     let (snapshot, raft_tls) = (ctx.file(STORE_SNAPSHOT), raft_tls_of(&ctx.fact()?)?);
-    let data = if let Some(given) = ctx.find::<Snapshot>() {
-        TrialData::Snapshot(given.with_given_path(ctx))
-    } else {
-        check_tables_split(ctx).await?;
-        TrialData::LiveArchive(ctx.fact::<Backup>()?.archive)
-    };
+    let data = TrialData::of_source(ctx)?;
     convert_copy(ctx, data, raft_tls, EntryFilter::Inert, &snapshot).await?;
     let mut timings = ctx.fact()?;
     let node = start_on_store(ctx, &snapshot, &mut timings, armed).await?;
@@ -71,10 +83,8 @@ impl Action for TrialStore {
             }
             Err(error) => bail!(
                 "the trial of a written store failed: {error}. Clients are served as before. If `baoctl resume` \
-                 fails alike, roll back, and start again with `--runbook {} --voters {}`, in which `bao` writes the store",
-                ctx.find::<Snapshot>()
-                    .map_or("operator-migrate", |_| "restore-snapshot"),
-                ctx.replicas
+                 fails alike, {}",
+                describe_fallback(ctx)
             ),
         }
     }

@@ -24,11 +24,6 @@ pub struct Unseal {
     pub key: Key,
 }
 
-/// Time that the server watches a new peer before it votes, in the temporary cluster.
-///
-/// The default is 10 s. This cluster lives for seconds and serves no client, and the setting
-/// disappears with its data: the restored cluster has the default.
-const STABILIZATION: Duration = Duration::from_secs(1);
 /// Seconds until followers are unsealed: their next join comes after 2 s, their unseal 1 s later.
 const FOLLOWERS: f64 = 3.0;
 /// Seconds that an election among several takes longer than that of one alone, as measured.
@@ -50,11 +45,6 @@ impl Unseal {
             members.truncate(1);
         }
         members
-    }
-
-    /// Returns true if this gives the temporary cluster its first leader.
-    fn starts_temporary_cluster(&self) -> bool {
-        (self.members, self.key) == (Members::First, Key::Temporary)
     }
 
     const fn key_name(&self) -> &'static str {
@@ -118,13 +108,6 @@ impl Action for Unseal {
             (Key::Old, _) => describe_opening(ctx),
         };
         calls.extend(self.members(ctx)?.into_iter().map(describe));
-        if self.starts_temporary_cluster() {
-            let first = ctx.first()?;
-            calls.extend(calls![
-                "{first}: PUT sys/storage/raft/autopilot/configuration, 1 s of stabilization in \
-                 the temporary cluster"
-            ]);
-        }
         Ok(calls)
     }
 
@@ -204,14 +187,7 @@ impl Unseal {
             keep_clients_out(ctx, armed).await;
         }
         let keys = current_keys(ctx).await?;
-        start_and_unseal(ctx, &self.needed_members(ctx), &keys, armed).await?;
-        if self.starts_temporary_cluster() {
-            let leader = ctx.await_active_member().await?;
-            ctx.node(&leader)?
-                .set_stabilization_time(&keys.token, STABILIZATION, armed)
-                .await?;
-        }
-        Ok(())
+        start_and_unseal(ctx, &self.needed_members(ctx), &keys, armed).await
     }
 
     async fn unseal_restored_cluster(&self, ctx: &Context, armed: &Armed) -> Result<()> {

@@ -11,7 +11,9 @@ use super::support::release::check_switch_holds;
 use super::support::run_files::{SealedCopyFiles, WRITTEN_STORE};
 use super::support::sealed_copy::ensure_sealed_copy;
 use super::support::served_store::{check_store_has_not_served, has_led_on_store};
-use super::support::source::{check_source_is_unchanged, describe_new_store, discard_new_store};
+use super::support::source::{
+    check_copy_is_newest, check_source_is_unchanged, describe_new_store, discard_new_store,
+};
 use baoctl_core::files::remove_file;
 use baoctl_storage::barrier::offline::StoredCopy;
 
@@ -91,9 +93,11 @@ impl Action for WriteStore {
             check_written_store(ctx, &store, edits).await
         };
         let check = async {
-            match ctx.find::<Snapshot>() {
-                Some(_) => Ok(()),
-                None => check_source_is_unchanged(ctx).await,
+            // `stop-source` reads the data of another release again.
+            if ctx.origin().is_apart() {
+                check_copy_is_newest(ctx).await
+            } else {
+                check_source_is_unchanged(ctx).await
             }
         };
         // Both only read the volume, and clients wait.

@@ -52,8 +52,3 @@ fn list_leftovers(state: &State) -> Vec<Remark> {
     leftovers.extend(super::request::suggest_next(state).filter(|_| !is_offline));
     leftovers
 }
-
-/// Returns a built-in runbook with a shorter outage than the named one.
-pub fn faster_runbook(name: &str) -> Option<&'static str> {
-    (name == COMMAND.runbook).then_some("migrate-raft-direct")
-}

@@ -12,7 +12,6 @@ mod request;
 mod reseed;
 mod restart;
 mod restore;
-mod route;
 mod scale;
 mod schedule;
 mod seal;
@@ -22,10 +21,8 @@ mod vault;
 
 pub(crate) use baoctl_checks::contract::{Command, Operation, Progress};
 pub use baoctl_checks::contract::{OldData, Profile, RunKind, Service};
-pub use migrate::faster_runbook;
 pub use repair::FILES_ASIDE;
 pub use reseed::is_cluster_of_run;
-pub use route::{choose_route, list_routes};
 
 use crate::action::{ActionSpec, STOP_OTHER_CLUSTER};
 use crate::runbook::{Loaded, Runbook};
@@ -115,10 +112,9 @@ pub fn inform(runbook: &Runbook, ctx: Context) -> Context {
 
 /// Returns how a runbook treats child namespaces.
 fn find_children(runbook: &Runbook) -> ChildNamespaces {
-    let has = |kind| has(runbook, kind);
     match of(runbook).profile().old_data {
-        OldData::Replaced if has("move-namespaces") || has("write-store") => ChildNamespaces::Moved,
-        OldData::Replaced => ChildNamespaces::Broken,
+        OldData::Replaced if has(runbook, "operator-migrate") => ChildNamespaces::Broken,
+        OldData::Replaced => ChildNamespaces::Moved,
         OldData::Abandoned | OldData::Absent | OldData::Kept => ChildNamespaces::LeftBehind,
     }
 }

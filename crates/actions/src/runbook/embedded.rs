@@ -19,9 +19,9 @@ macro_rules! embed {
 }
 
 /// The built-in runbooks, as name and YAML.
-pub const EMBEDDED: [(&str, &str); 19] = embed![
+pub const EMBEDDED: [(&str, &str); 18] = embed![
     "migrate-raft",
-    "migrate-raft-fast",
+    "migrate-by-restore",
     "operator-migrate",
     "restore-snapshot",
     "reseed",
@@ -29,7 +29,6 @@ pub const EMBEDDED: [(&str, &str); 19] = embed![
     "migrate-host",
     "scale",
     "join-host",
-    "migrate-raft-direct",
     "restore-direct",
     "migrate-seal",
     "rotate-keys",
@@ -70,6 +69,7 @@ impl Loaded {
 
     /// Loads a built-in runbook.
     pub fn named(name: &str) -> Result<Self> {
+        let name = earlier::translate_runbook_name(name);
         let Some((_, text)) = EMBEDDED.into_iter().find(|(known, _)| *known == name) else {
             let known: Vec<&str> = EMBEDDED.into_iter().map(|(known, _)| known).collect();
             return Err(Error::Unknown {

@@ -11,6 +11,7 @@ use serde_saphyr::Spanned;
 use super::embedded::{EMBEDDED, Loaded, is_path, read_file};
 use super::error::{Error, Findings, Result, suggest};
 use super::hooks::{Hooks, Moment, OUTAGE, RUN};
+use super::late_hooks::check_late_hooks;
 use super::load::{self, check_version, parse_yaml, write_names};
 use super::model::Runbook;
 use super::raw::{EXTENSION, RawAction, RawExtension, RawHooks, RawRunbook};
@@ -18,6 +19,7 @@ use super::type_errors::find_extension_errors;
 use super::validate::validate;
 use crate::action::ActionSpec;
 use baoctl_checks::contract::RunKind;
+use baoctl_core::earlier;
 
 /// Separates the built-in text from the hooks, in the runbook that results. The name follows.
 const SEAM: &str = "\n# The steps above are those of ";
@@ -65,7 +67,7 @@ impl Extension {
         if let Some(base) = raw
             .extends
             .as_ref()
-            .filter(|it| !known.contains(&&*it.value))
+            .filter(|it| !known.contains(&earlier::translate_runbook_name(&it.value)))
         {
             let why = format!(
                 "`extends` takes a name that `baoctl runbook list` prints, not `{}`{}",
@@ -81,6 +83,13 @@ impl Extension {
     /// Returns the built-in runbook that `extends` names.
     pub fn base(&self) -> Option<&str> {
         Some(&self.raw.extends.as_ref()?.value)
+    }
+
+    /// Takes the runbook that `--extends` names in place of that of the file.
+    pub fn set_base(&mut self, name: &str) {
+        let mut base = self.raw.name.clone();
+        name.clone_into(&mut base.value);
+        self.raw.extends = Some(base);
     }
 
     /// Returns the whole runbook that results with a built-in one. Findings name the lines of the file.
@@ -104,9 +113,10 @@ impl Extension {
             parse_yaml(base).map_err(|error| load::refuse(base_name, vec![error]))?;
         let steps = Runbook::from(&raw);
         let mut dropped = Findings::new(&self.origin);
+        check_late_hooks(&own, &steps, &mut findings);
         let mut fit = |hooks, moment| {
             keep_fitting(
-                hooks,
+                rename_steps(hooks, &steps),
                 moment,
                 (&steps, base_name),
                 &mut findings,
@@ -172,6 +182,19 @@ fn replaces_data(operation: Option<RunKind>) -> bool {
     )
 }
 
+/// Gives each hook the id that its step has in this runbook. Those under two names of one step follow each other.
+fn rename_steps(hooks: RawHooks, base: &Runbook) -> RawHooks {
+    let mut renamed: BTreeMap<String, (Spanned<String>, Vec<_>)> = BTreeMap::new();
+    for (mut key, actions) in hooks.into_iter().sorted_by_key(|it| it.0.referenced.line()) {
+        if let Some(id) = base.find_step_id(&key.value) {
+            id.clone_into(&mut key.value);
+        }
+        let entry = renamed.entry(key.value.clone());
+        entry.or_insert((key, Vec::new())).1.extend(actions);
+    }
+    renamed.into_values().collect()
+}
+
 /// Leaves out the hooks for steps of other runbooks, with a warning. The validation refuses other unknown ones.
 ///
 /// A run that replaces data may only do without the programs of a command that does not: `dropped` gets the others.
@@ -195,7 +218,7 @@ fn keep_fitting(
         let asks = |it: &Spanned<RawAction>| matches!(it.value.0, ActionSpec::Pause { .. });
         let is_route = |it: &RawRunbook| {
             replaces_data(it.operation.as_ref().map(|it| it.value))
-                && it.step_ids().contains(&key.as_str())
+                && Runbook::from(it).find_step_id(key).is_some()
         };
         if replaces_data(base.operation)
             && (actions.iter().any(asks) || list_built_in().any(|it| is_route(&it)))
@@ -219,5 +242,6 @@ fn list_built_in() -> impl Iterator<Item = RawRunbook> {
 pub(super) fn list_hook_keys() -> BTreeSet<String> {
     let steps = list_built_in().flat_map(|it| it.steps.value);
     let steps = steps.map(|it| it.id.value);
-    steps.chain([RUN, OUTAGE].map(str::to_owned)).collect()
+    let others = earlier::list_step_names().chain([RUN, OUTAGE]);
+    steps.chain(others.map(str::to_owned)).collect()
 }

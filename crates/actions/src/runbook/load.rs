@@ -163,7 +163,10 @@ pub(super) fn missing(field: &str) -> String {
 }
 
 pub(super) fn unknown(what: &str, found: &str, expected: &[&'static str]) -> String {
-    let expected = expected.iter().copied().filter(|it| *it != earlier::PART);
+    let expected = expected
+        .iter()
+        .copied()
+        .filter(|it| ![earlier::PART, "move-namespaces"].contains(it));
     let expected: &[&str] = &expected.collect::<Vec<_>>();
     let hint = suggest(found, expected);
     if !hint.is_empty() {

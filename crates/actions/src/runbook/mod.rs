@@ -5,6 +5,7 @@ mod embedded;
 mod error;
 mod extension;
 mod hooks;
+mod late_hooks;
 mod load;
 mod members;
 mod model;

@@ -70,6 +70,13 @@ impl Runbook {
         self.steps.iter().position(|it| it.id == step)
     }
 
+    /// Returns the id of the step that has or had this name.
+    pub(super) fn find_step_id(&self, name: &str) -> Option<&str> {
+        let kinds = |step: &Step| step.actions.iter().map(ActionSpec::kind).collect();
+        let steps = Vec::from_iter(self.steps.iter().map(|it| (it.id.as_str(), kinds(it))));
+        Some(steps[baoctl_core::earlier::find_step(name, &steps)?].0)
+    }
+
     /// The step with this id.
     pub fn step(&self, id: &str) -> Option<&Step> {
         self.steps.iter().find(|it| it.id == id)

@@ -90,11 +90,11 @@ fn documented_steps_match_the_example() {
 }
 
 #[test]
-fn example_has_the_steps_of_migrate_raft_fast() {
+fn example_has_the_steps_of_migrate_raft() {
     let example = example();
     assert_eq!(example.warnings, []);
     assert_eq!(
         example.runbook.steps,
-        Loaded::named("migrate-raft-fast").unwrap().runbook.steps
+        Loaded::named("migrate-raft").unwrap().runbook.steps
     );
 }

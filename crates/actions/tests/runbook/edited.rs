@@ -11,7 +11,7 @@ fn edited_runbook_must_keep_actions_that_have_acted() {
     let mut journal = Journal::create(&path, header()).unwrap();
     journal
         .intend(
-            "test-keys",
+            "record-keys",
             1,
             "trial-restore",
             Vec::new(),
@@ -34,12 +34,12 @@ fn edited_runbook_must_keep_actions_that_have_acted() {
         let runbook = parse(text).unwrap();
         runbook.contradictions(journal.state())
     };
-    let text = EMBEDDED[0].1;
+    let text = EMBEDDED[1].1;
     assert!(against(text).is_empty());
     let later = text.replace("      - await-storage: {storage: raft}\n", "");
     assert!(against(&later).is_empty());
     let shifted = text.replace("- read-keys", "- preflight\n      - read-keys");
-    insta::assert_snapshot!(against(&shifted).join("\n"), @"action 1 of step `test-keys` was `trial-restore` and is now `read-keys`");
-    let renamed = text.replace("id: test-keys", "id: keys");
-    insta::assert_snapshot!(against(&renamed).join("\n"), @"action 1 of step `test-keys` was `trial-restore` and is missing now");
+    insta::assert_snapshot!(against(&shifted).join("\n"), @"action 1 of step `record-keys` was `trial-restore` and is now `read-keys`");
+    let renamed = text.replace("id: record-keys", "id: keys");
+    insta::assert_snapshot!(against(&renamed).join("\n"), @"action 1 of step `record-keys` was `trial-restore` and is missing now");
 }

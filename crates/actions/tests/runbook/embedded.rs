@@ -32,15 +32,15 @@ fn migrate_raft_has_the_documented_steps() {
     let runbook = Loaded::named("migrate-raft").unwrap().runbook;
     let ids: Vec<&str> = runbook.steps.iter().map(|step| step.id.as_str()).collect();
     let expected = [
-        "backup",
-        "test-keys",
-        "switch",
+        "snapshot",
+        "record-keys",
+        "apply",
         "init",
         "join",
         "unseal",
         "restore",
         "verify",
-        "finish",
+        "land",
     ];
     assert_eq!(ids, expected);
     assert_eq!(runbook.position("verify"), Some(7));
@@ -50,7 +50,7 @@ fn migrate_raft_has_the_documented_steps() {
 #[test]
 fn unknown_runbook_is_refused_with_a_suggestion() {
     let error = Loaded::resolve("migrate-raf").unwrap_err();
-    insta::assert_snapshot!(error, @"unknown runbook `migrate-raf`, did you mean `migrate-raft`? (built in: migrate-raft, migrate-raft-fast, operator-migrate, restore-snapshot, reseed, migrate-vault, migrate-host, scale, join-host, migrate-raft-direct, restore-direct, migrate-seal, rotate-keys, upgrade, restart, repair, restore-host, restore-over, schedule-backups; a file needs a path such as `./migrate-raf.yaml`)");
+    insta::assert_snapshot!(error, @"unknown runbook `migrate-raf`, did you mean `migrate-raft`? (built in: migrate-raft, migrate-by-restore, operator-migrate, restore-snapshot, reseed, migrate-vault, migrate-host, scale, join-host, restore-direct, migrate-seal, rotate-keys, upgrade, restart, repair, restore-host, restore-over, schedule-backups; a file needs a path such as `./migrate-raf.yaml`)");
     assert!(matches!(
         Loaded::resolve("./missing.yaml"),
         Err(Error::Read { .. })

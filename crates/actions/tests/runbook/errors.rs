@@ -2,8 +2,8 @@
 
 use baoctl_actions::runbook::{EMBEDDED, Loaded, Result, Runbook};
 
-const WHOLE: &str = EMBEDDED[0].1;
-const FAST: &str = EMBEDDED[1].1;
+const WHOLE: &str = EMBEDDED[1].1;
+const FAST: &str = include_str!("restore-first.yaml");
 const OFFLINE: &str = EMBEDDED[2].1;
 const RESEED: &str = EMBEDDED[4].1;
 
@@ -413,7 +413,7 @@ fn restore_into_one_member_needs_no_raft_tls_keyring() {
 
 #[test]
 fn written_store_needs_its_trial_before_the_outage() {
-    let direct = Loaded::named("migrate-raft-direct").unwrap().text;
+    let direct = Loaded::named("migrate-raft").unwrap().text;
     let (trial, write) = ("      - trial-store: {}\n", "      - write-store: {}\n");
     let without = direct.replace(trial, "");
     let late = without.replace(write, &format!("{trial}{write}"));

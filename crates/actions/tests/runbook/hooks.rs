@@ -89,6 +89,79 @@ fn one_file_serves_each_runbook_and_the_result_is_a_whole_one() {
     }
 }
 
+fn list_hook_steps(loaded: &Loaded) -> Vec<&str> {
+    let hooks = loaded.runbook.list_actions().into_iter();
+    hooks
+        .filter(|it| it.moment.is_some())
+        .map(|it| it.step)
+        .collect()
+}
+
+#[test]
+fn hooks_find_their_steps_by_earlier_names_and_by_todays() {
+    let hooks = |steps: &str| {
+        let hooks = Vec::from_iter(steps.split(' ').map(|it| format!("{it}: {TELL}")));
+        format!("{HEAD}after: {{{}}}\n", hooks.join(", "))
+    };
+    for (base, written, found) in [
+        (
+            "migrate-raft-direct",
+            "backup test-keys switch migrate finish",
+            "snapshot record-keys apply init land",
+        ),
+        (
+            "migrate-host",
+            "backup snapshot migrate",
+            "snapshot snapshot init",
+        ),
+        (
+            "restore-direct",
+            "check switch restore",
+            "snapshot apply restore",
+        ),
+        ("upgrade", "snapshot land", "backup finish"),
+    ] {
+        let loaded = apply(&hooks(written), base);
+        assert_eq!(list_hook_steps(&loaded).join(" "), found, "{base}");
+        assert_eq!(loaded.list_dropped_hooks(false), [""; 0], "{base}");
+    }
+    // There `init` has no data yet.
+    let loaded = apply(&hooks("migrate"), "migrate-by-restore");
+    assert!(loaded.list_dropped_hooks(false)[0].contains("no step `migrate`"));
+}
+
+#[test]
+fn pause_between_init_and_restore_is_refused_where_clients_are_back_by_then() {
+    let parse = |base: &str, place: &str, hook: &str| {
+        let text = format!("{HEAD}extends: {base}\n{place}: {hook}}}\n");
+        Loaded::parse(&text, "r.yaml", None)
+    };
+    let asks = "[pause: {question: Go?}]";
+    for place in [
+        "after: {init",
+        "before: {join",
+        "after: {unseal",
+        "before: {restore",
+    ] {
+        for base in ["migrate-raft", "migrate-vault"] {
+            let error = parse(base, place, asks).unwrap_err().to_string();
+            assert!(
+                error.contains("approve nothing") && error.contains("`before: outage`"),
+                "{error}"
+            );
+            let warnings = parse(base, place, TELL).unwrap().warnings;
+            assert!(warnings[0].message.contains("clients use the new cluster"));
+        }
+        parse("migrate-by-restore", place, asks).unwrap();
+    }
+    parse("migrate-raft-fast", "before: {restore", asks).unwrap_err();
+    parse("migrate-host", "after: {init", asks).unwrap_err();
+    // Their authors have known that clients are served.
+    parse("migrate-raft-direct", "before: {join", asks).unwrap();
+    parse("migrate-raft", "after: {migrate", asks).unwrap();
+    parse("migrate-raft", "after: {restore", asks).unwrap();
+}
+
 #[test]
 fn texts_of_the_operator_stay_as_they_are() {
     let words = [
@@ -140,12 +213,12 @@ fn mistakes_are_named_with_their_line_in_the_operators_file() {
     let pause = "pause: {name: go, question: Go?}";
     let cases = [
         (
-            "extends: migrate-raft-drect".to_owned(),
-            "3:10: `extends` takes a name that `baoctl runbook list` prints, not `migrate-raft-drect`, did you mean `migrate-raft-direct`?",
+            "extends: migrate-rat".to_owned(),
+            "3:10: `extends` takes a name that `baoctl runbook list` prints, not `migrate-rat`, did you mean `migrate-raft`?",
         ),
         (
             format!("after:\n  verfy: {TELL}"),
-            "4:3: `verfy` is not `run`, `outage` or a step (backup, ",
+            "4:3: `verfy` is not `run`, `outage` or a step (snapshot, ",
         ),
         (
             format!("after:\n  outgae: {TELL}"),

@@ -158,13 +158,23 @@ impl Node for HttpNode {
         request.send().await.map(drop)
     }
 
+    async fn stabilization_time(&self, token: &SecretString) -> Result<Duration> {
+        #[derive(serde::Deserialize)]
+        struct Autopilot {
+            server_stabilization_time: jiff::SignedDuration,
+        }
+        let request = self.get(token, "sys/storage/raft/autopilot/configuration")?;
+        let found: Autopilot = request.send().await?.data()?;
+        Ok(found.server_stabilization_time.unsigned_abs())
+    }
+
     async fn set_stabilization_time(
         &self,
         token: &SecretString,
         time: Duration,
         _armed: &Armed,
     ) -> Result<()> {
-        let body = json!({ "server_stabilization_time": format!("{}ms", time.as_millis()) });
+        let body = json!({ "server_stabilization_time": format!("{}s", time.as_secs()) });
         let request = self.put("sys/storage/raft/autopilot/configuration", &body)?;
         request.token(token)?.send().await.map(drop)
     }
@@ -330,11 +340,6 @@ impl Node for HttpNode {
         let body = BTreeMap::from([("encoding", "base64"), ("value", &value)]);
         let request = self.request(Method::PUT, &format!("sys/raw/{key}"));
         request.token(token)?.json(&body)?.send().await.map(drop)
-    }
-
-    async fn delete_raw(&self, token: &SecretString, key: &str, _armed: &Armed) -> Result<()> {
-        let request = self.request(Method::DELETE, &format!("sys/raw/{key}"));
-        request.token(token)?.send().await.map(drop)
     }
 
     async fn list(&self, token: &SecretString, path: &str) -> Result<Vec<String>> {

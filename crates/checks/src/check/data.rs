@@ -20,13 +20,8 @@ use baoctl_storage::data_dir::{find_stray_directory, find_stray_file, is_foreign
 use baoctl_storage::key::split;
 use baoctl_storage::{DigestSource, SourceState, StorageError};
 
-/// The built-in runbook that moves child namespaces.
-pub const NAMESPACE_RUNBOOK: &str = "migrate-raft-fast";
-/// The hint where only another runbook can move the child namespaces.
-pub const NOT_MOVED: &str = "this runbook does not move child namespaces, and OpenBao would panic at its second unseal: use the runbook \
-                             migrate-raft-direct or migrate-raft-fast";
-/// The version on which moved child namespaces were whole after each voter had restarted.
-pub const TESTED_VERSION: &str = "2.6.2";
+/// The runbook that moves what `bao operator migrate` would break or lose.
+pub(super) const DEFAULT_RUNBOOK: &str = "migrate-raft";
 
 /// Checks the source's entries. The returned [`Source`] has only their numbers and sizes.
 pub(super) async fn check(
@@ -292,20 +287,12 @@ async fn check_namespaces(
     };
     match obstacle {
         Some(why) => findings.fail(id, found, why),
-        None if ctx.children == ChildNamespaces::LeftBehind => findings.pass(
-            id,
-            format!("{found}, which this runbook does not migrate"),
-        ),
-        None if ctx.has_action("write-store") => findings.pass(
+        None if ctx.children == ChildNamespaces::LeftBehind => {
+            findings.pass(id, format!("{found}, which this runbook does not migrate"));
+        }
+        None => findings.pass(
             id,
             format!("{found}: the store gets their tables as Raft has them"),
-        ),
-        None => findings.warn(
-            id,
-            format!("{found}, which OpenBao breaks when its storage moves"),
-            format!(
-                "the runbook {NAMESPACE_RUNBOOK} repairs their tables before clients are served, with two more restarts"
-            ),
         ),
     }
     Ok(())
@@ -317,55 +304,25 @@ async fn find_namespace_obstacle(
     server: &SealStatus,
     findings: &mut Findings,
 ) -> Result<Option<String>> {
-    let token = ctx.find_source_keys().await?.token;
-    let node = ctx.node(&ctx.first()?)?;
-    let unreadable = async || {
-        let read = read_namespaces(node.as_ref(), &token).await;
-        let error = read.err()?;
-        Some(format!(
-            "the mounts of each namespace must be readable: {error}"
-        ))
-    };
-    if ctx.children == ChildNamespaces::LeftBehind {
-        return Ok(unreadable().await);
+    if ctx.children != ChildNamespaces::LeftBehind && parse_version(&server.version) < vec![2, 6] {
+        let why = "baoctl moves child namespaces from OpenBao 2.6 on: upgrade the server first. Unmoved, they make it \
+                   panic at its second unseal";
+        return Ok(Some(why.to_owned()));
     }
-    let is_split = ctx.has_action("write-store");
-    if is_split && parse_version(&server.version) >= vec![2, 6] {
-        return Ok(if server.sealed {
-            None
-        } else {
-            unreadable().await
-        });
-    }
-    if server.version != TESTED_VERSION {
-        return Ok(Some(
-            "baoctl cannot move child namespaces on this version of OpenBao: see `baoctl docs compatibility` for the tested versions. \
-             Unmoved, they make the server panic at its second unseal"
-                .to_owned(),
-        ));
-    }
-    if let Some(why) = ctx.platform.isolation_obstacle().await? {
+    if ctx.children == ChildNamespaces::Broken {
+        findings.remedy = Some(Remedy::OtherRunbook(DEFAULT_RUNBOOK));
         return Ok(Some(format!(
-            "moving them needs a server that clients cannot reach, which this platform cannot provide: {why}"
+            "this runbook does not move child namespaces, and OpenBao would panic at its second unseal: use the runbook \
+             {DEFAULT_RUNBOOK}"
         )));
     }
-    let mut not_moved = || {
-        (ctx.children == ChildNamespaces::Broken).then(|| {
-            findings.remedy = Some(Remedy::OtherRunbook(NAMESPACE_RUNBOOK));
-            NOT_MOVED.to_owned()
-        })
-    };
     if server.sealed {
-        // The checks of the keys have read token and namespaces from the data directory.
-        return Ok(not_moved());
+        // The checks of the keys have read them from the data directory.
+        return Ok(None);
     }
-    let granted = node.capabilities(&token, &["sys/raw/core"]).await?;
-    if !granted.values().flatten().any(|name| name == "root") {
-        return Ok(Some(
-            "moving them through sys/raw needs a root token: make one with `bao operator generate-root` and name its file with \
-             --keys-file"
-                .to_owned(),
-        ));
-    }
-    Ok(unreadable().await.or_else(not_moved))
+    let token = ctx.find_source_keys().await?.token;
+    let read = read_namespaces(ctx.node(&ctx.first()?)?.as_ref(), &token).await;
+    Ok(read
+        .err()
+        .map(|error| format!("the mounts of each namespace must be readable: {error}")))
 }

@@ -50,7 +50,7 @@ pub use addresses::{AddressTest, test_addresses};
 pub use cluster::are_shares_in_force;
 pub use completeness::require_complete_source;
 pub use damage::list_damage;
-pub use data::{NAMESPACE_RUNBOOK, NOT_MOVED, TESTED_VERSION};
+use data::DEFAULT_RUNBOOK;
 pub use external::require_all_rows;
 pub use health::{HealthCheck, has_moved, judge_snapshot};
 pub use keys::TOKEN as KEYS_TOKEN;
@@ -136,7 +136,10 @@ pub async fn run_preflight(ctx: &Context) -> Result<(Checked, Remedy)> {
                     Some(release) if keeps_key => release.inspect_with_key(),
                     _ => ctx.platform.inspect(),
                 };
-                findings.extend(inspected.await?);
+                let mut found = inspected.await?;
+                // Only a temporary cluster keeps clients waiting for its followers.
+                found.retain(|it| it.id != "cluster-followers" || ctx.has_action("restore"));
+                findings.extend(found);
             }
             CheckGroup::Repository => repository::check(ctx, findings).await?,
             CheckGroup::Source => source = check_source(ctx, findings).await?,

@@ -8,9 +8,14 @@ use baoctl_platform::Release;
 
 /// Seals that need no plugin from OpenBao 2.7 on. Source: `builtinWrappers` of the server.
 const BUILT_IN: [&str; 4] = ["kmip", "shamir", "static", "transit"];
-/// The next step for a runbook that restores into a temporary cluster.
-const NEEDS_SHARES: &str = "this runbook needs unseal shares. `baoctl migrate-raft` and `baoctl restore` choose one that \
-                            keeps the seal, if you name no runbook and no step: `baoctl docs auto-unseal`";
+/// The next step for a run that cannot keep an auto-unseal.
+const NEEDS_SHARES: &str = "this runbook needs unseal shares. The defaults of `baoctl migrate-raft` and `baoctl restore` \
+                            keep the seal: `baoctl docs auto-unseal`";
+
+/// True if the run initialises a cluster, or moves the data to a release with a seal of its own.
+fn needs_shares(ctx: &Context) -> bool {
+    ctx.has_action("init") || ctx.origin().is_other_release()
+}
 
 /// Checks the seal of a server, and tells later checks if it unseals itself.
 pub(super) async fn check(
@@ -40,7 +45,7 @@ pub(super) async fn check(
 pub(super) async fn check_auto_seal(ctx: &Context, id: &str, kind: &str, findings: &mut Findings) {
     ctx.set_auto_seal(kind).await;
     let found = format!("`{kind}`: the server unseals itself");
-    findings.require(id, !ctx.has_action("init"), found, NEEDS_SHARES);
+    findings.require(id, !needs_shares(ctx), found, NEEDS_SHARES);
 }
 
 /// Says what is not checked where only the seal opens the data, and no server runs.
@@ -59,7 +64,9 @@ pub(super) fn check_stanzas(ctx: &Context, release: &Release, findings: &mut Fin
         release.foreign_stanzas.join(", ")
     );
     let seal = release.find_stanza("seal");
-    let moves_storage = ctx.has_external_storage() && ctx.has_action("write-store");
+    let moves_storage = ctx.has_external_storage()
+        && ctx.has_action("write-store")
+        && !ctx.origin().is_other_release();
     if release.foreign_stanzas.is_empty() {
         findings.pass(id, "no `seal` and no `initialize` stanza");
     } else if release.find_stanza("ha_storage").is_some() {
@@ -70,7 +77,7 @@ pub(super) fn check_stanzas(ctx: &Context, release: &Release, findings: &mut Fin
         );
     } else if release.find_stanza("storage").is_some() && !moves_storage {
         findings.fail(id, found, "only `baoctl migrate-raft`, with its default runbook, changes a server on that storage");
-    } else if seal.is_some() && ctx.has_action("init") {
+    } else if seal.is_some() && needs_shares(ctx) {
         findings.fail(id, found, NEEDS_SHARES);
     } else if release.find_stanza("initialize").is_some() {
         let hint = "the run removes `initialize`: each empty member would become a cluster of its own. Remove it in Git or \

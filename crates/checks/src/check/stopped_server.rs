@@ -1,7 +1,6 @@
 //! Checks of a source whose server does not serve: its data directory answers in its place.
 
 use super::Findings;
-use super::data::TESTED_VERSION;
 use super::engines::{check_engines, find_removed};
 use super::keys::{OTHER_TOKEN, TOKEN, check_shares, check_unseal_secret};
 use super::origin::Origin;
@@ -16,6 +15,9 @@ use baoctl_bao::SealStatus;
 use baoctl_core::model::{Finding, StorageKind, is_same_series, parse_version};
 use baoctl_platform::SecretName;
 use baoctl_storage::SourceState;
+
+/// The oldest patch of 2.6 to which a rescue returns.
+const TESTED_VERSION: &str = "2.6.2";
 
 /// Returns what the server would say of itself, if its data can be moved without it.
 pub(super) async fn check(
@@ -148,9 +150,8 @@ pub(super) async fn check_data(
     };
     findings.pass("keys-data", "the unseal shares open the data directory");
     let configuration = data.read_configuration().await?;
-    let needs_root = !configuration.namespaces.is_empty() && !ctx.has_action("write-store");
     if !ctx.is_offline() {
-        check_token(ctx, &data, &keys, needs_root, findings).await?;
+        check_token(ctx, &data, &keys, findings).await?;
     }
     check_audit(ctx, &status, &configuration.audit, findings).await?;
     if let Some(older) = check_downgrade(ctx, &status.version, &configuration, findings).await? {
@@ -191,34 +192,22 @@ async fn check_downgrade(
         return Ok(None);
     }
     let removed = find_removed(configuration).join(", ");
-    let uses_raw = !configuration.namespaces.is_empty() && !ctx.has_action("write-store");
-    let (why, upgrade) = if !removed.is_empty() {
-        // A write to such a mount can end every standby.
-        let why = format!("not built into OpenBao {configured}: {removed}");
-        (why, "Install these plugins before you upgrade again")
-    } else if uses_raw {
-        let why = format!("baoctl cannot move child namespaces with OpenBao {configured}");
-        (why, "You can upgrade again after the migration")
-    } else {
+    if removed.is_empty() {
         return Ok(None);
-    };
+    }
+    // A write to such a mount can end every standby.
+    let why = format!("not built into OpenBao {configured}: {removed}");
     // 2.6 does not create the directory of its stanza, which the volume of a new member lacks.
     let is_below = ctx
         .find::<LeftBehind>()
         .is_some_and(|it| it.files != it.store);
     let mut version = TESTED_VERSION.to_owned();
     if ctx.platform.can_set_version() && !is_below {
-        if !uses_raw {
-            version = choose_patch(read_last_version(ctx).await?);
-        }
-        let hint = format!("the run changes the release to OpenBao {version}. {upgrade}");
-        findings.warn("server-version", why, hint);
-    } else if removed.is_empty() {
-        findings.fail(
-            "server-version",
-            why,
-            "add --runbook migrate-raft-direct, which can",
+        version = choose_patch(read_last_version(ctx).await?);
+        let hint = format!(
+            "the run changes the release to OpenBao {version}. Install these plugins before you upgrade again"
         );
+        findings.warn("server-version", why, hint);
     } else if ctx.is_offline() {
         let hint = "repeat the command in the image of the newest OpenBao 2.6, and let the server run on that";
         findings.fail("server-version", why, hint);
@@ -255,25 +244,18 @@ async fn check_token(
     ctx: &Context,
     data: &SealedData,
     keys: &Keys,
-    needs_root: bool,
     findings: &mut Findings,
 ) -> Result<()> {
     let is_of_shell = ctx.find_token_origin().await.is_some();
     let found = data.find_token(&keys.token).await?;
-    let is_root = found == StoredToken::Found { is_root: true };
     match found {
-        _ if !is_root && needs_root => findings.fail(
-            TOKEN,
-            "moving child namespaces needs a root token, and baoctl cannot confirm that it was given one",
-            "pass one in --keys-file. If you have none, serve the old data first and create one: `baoctl docs rescue`",
-        ),
         // The shell may have the token of any server.
         _ if !keys.has_token() || is_of_shell && found == StoredToken::Missing => findings.warn(
             TOKEN,
             "there is no token: clients will be served, and then the run stops before it compares the data",
             "then create a token, and resume with it in BAO_TOKEN, or beside the shares in --keys-file FILE",
         ),
-        StoredToken::Found { .. } => findings.pass(TOKEN, "the data directory has the token"),
+        StoredToken::Found => findings.pass(TOKEN, "the data directory has the token"),
         StoredToken::Missing => findings.fail(
             TOKEN,
             "the data directory does not have the token: the new cluster would refuse it",

@@ -33,9 +33,6 @@ pub struct Timings {
     pub restore: f64,
     /// From the unseal with the old keys until it leads.
     pub reopen: f64,
-    /// Two more unseals and starts if child namespaces are moved, otherwise nothing.
-    #[serde(default)]
-    pub namespaces: f64,
     /// Writing a Raft store and putting it in place, if that was tried.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store: Option<f64>,

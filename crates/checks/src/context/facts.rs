@@ -106,6 +106,7 @@ facts! {
     TemporaryCluster: "temporary-cluster" from "unseal",
     VoterProcesses: "voter-processes" from "unseal",
     RestoredVoters: "restored-voters" from "restore`, `operator-migrate` or `write-store",
+    SplitTables: "split-tables" from "restore",
     NewCluster: "new-cluster" from "unseal",
     LostData: "lost-data" from "list-lost-data",
     SuspendedReconcilers: "suspended-reconcilers" from "resume-automation",
@@ -274,6 +275,10 @@ pub struct FollowerNodes {
     /// Node by member.
     pub nodes: BTreeMap<String, String>,
 }
+
+/// The restored snapshot has the tables of child namespaces as Raft has them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SplitTables {}
 
 /// The time that the volumes of one follower take to attach to its node.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]

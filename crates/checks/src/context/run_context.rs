@@ -39,9 +39,9 @@ pub const API_LIMIT: Duration = Duration::from_mins(2);
 /// Treatment of child namespaces by a runbook.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ChildNamespaces {
-    /// It restores them unchanged. The server would panic, so the run is refused.
+    /// It copies them unchanged. The server would panic, so the run is refused.
     Broken,
-    /// It has the action that moves their tables.
+    /// It gives their tables the form that Raft has.
     Moved,
     /// It does not migrate the source's data.
     LeftBehind,

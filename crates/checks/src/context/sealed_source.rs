@@ -79,19 +79,11 @@ pub struct Identity {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StoredToken {
     /// The data has it.
-    Found {
-        /// True for a root token.
-        is_root: bool,
-    },
+    Found,
     /// The data does not have it.
     Missing,
     /// This kind of token is stored elsewhere, or not at all.
     Unknown,
-}
-
-#[derive(Deserialize)]
-struct TokenEntry {
-    policies: Option<Vec<String>>,
 }
 
 /// The source's data directory, opened with the unseal shares.
@@ -125,12 +117,8 @@ impl SealedData {
         let Some(id) = salt_token(&salt, token) else {
             return Ok(StoredToken::Unknown);
         };
-        let Some(text) = self.read(&format!("{TOKENS}{id}")).await? else {
-            return Ok(StoredToken::Missing);
-        };
-        let entry: TokenEntry = serde_json::from_slice(&text).map_err(|_| unknown(TOKENS))?;
-        let is_root = entry.policies.iter().flatten().any(|it| it == "root");
-        Ok(StoredToken::Found { is_root })
+        let found = self.read(&format!("{TOKENS}{id}")).await?;
+        Ok(found.map_or(StoredToken::Missing, |_| StoredToken::Found))
     }
 
     /// Returns what the server would answer in each of its namespaces.

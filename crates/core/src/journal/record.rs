@@ -113,6 +113,10 @@ pub enum Mark {
     ///
     /// The server may be restarted from now on.
     NamespacesMoved,
+    /// Autopilot may watch new members for a shorter time from now on.
+    StabilizationShortened,
+    /// That time is as before.
+    StabilizationRestored,
 }
 
 /// The writes of clients to the new cluster that a rollback loses.

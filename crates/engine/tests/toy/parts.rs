@@ -152,10 +152,6 @@ impl Safeguards for Lighting {
         None
     }
 
-    fn find_faster_runbook(&self, _: &str) -> Option<&'static str> {
-        None
-    }
-
     async fn roll_back(
         &self,
         engine: &Engine<'_>,

@@ -96,7 +96,8 @@ pub(crate) async fn check_followers(
     let why = format!(
         "the volumes of {late} are bound only at their start, as their nodes depend on the other members"
     );
-    let hint = "the estimate lacks that time. With `--runbook migrate-raft-direct`, clients wait for no follower";
+    let hint =
+        "the estimate lacks that time. With the default runbook, clients wait for no follower";
     Ok(Vec::from_iter((!late.is_empty()).then(|| warn(why, hint))))
 }
 

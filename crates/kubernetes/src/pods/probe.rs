@@ -67,14 +67,6 @@ pub(crate) fn accept_standbys(set: &StatefulSet) -> Option<String> {
     Some(format!("{base}?{query}"))
 }
 
-/// True if the kubelet restarts a server that it cannot reach from outside the pod.
-pub(crate) fn needs_network_access(set: &StatefulSet) -> bool {
-    server_of(set).is_some_and(|it| {
-        let probes = [&it.liveness_probe, &it.startup_probe];
-        probes.into_iter().flatten().any(|it| it.exec.is_none())
-    })
-}
-
 /// Returns the path that the liveness probe reads.
 pub(crate) fn liveness_path(set: &StatefulSet) -> Option<&str> {
     let probe = server_of(set)?.liveness_probe.as_ref()?;
@@ -202,23 +194,6 @@ mod tests {
             &http("/v1/sys/health?standbyok=true&sealedcode=204&uninitcode=204")
         )));
         assert!(!has_ordered_start(&set(None, &serde_json::Value::Null)));
-    }
-
-    #[test]
-    fn probes_from_outside_the_pod_need_network_access() {
-        let with = |probe: &str, how: serde_json::Value| -> StatefulSet {
-            serde_json::from_value(serde_json::json!({
-                "spec": {"serviceName": "x", "selector": {}, "template": {"spec": {
-                    "containers": [{"name": "openbao", probe: how}]}}}
-            }))
-            .unwrap()
-        };
-        let http = || serde_json::json!({"httpGet": {"path": "/v1/sys/health", "port": 8200}});
-        assert!(needs_network_access(&with("livenessProbe", http())));
-        assert!(needs_network_access(&with("startupProbe", http())));
-        assert!(!needs_network_access(&with("readinessProbe", http())));
-        let exec = serde_json::json!({"exec": {"command": ["bao", "status"]}});
-        assert!(!needs_network_access(&with("livenessProbe", exec)));
     }
 
     #[test]

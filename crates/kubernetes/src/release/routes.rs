@@ -36,7 +36,7 @@ impl KubernetesPlatform {
 
     /// Lets a Service select only this member, or every member again.
     ///
-    /// If the data moved to another release, it selects that one's members instead. Without
+    /// If the data moved to another release, `member` is one of that, or its name for all. Without
     /// `armed` it is a dry run.
     pub(crate) async fn select_member(
         &self,
@@ -48,18 +48,13 @@ impl KubernetesPlatform {
         let now = selector_of(&found);
         // An upgrade of the release may have changed the other labels of a narrowed selector.
         let mut before = now.clone();
-        if before.remove(POD_NAME).is_none() {
+        if self.successor.is_some() || before.remove(POD_NAME).is_none() {
             before = selector_before(&found);
         }
-        let wanted = match (member, &self.successor) {
-            (None, _) => before.clone(),
-            (Some(_), Some(successor)) => successor.clone(),
-            (Some(member), None) => {
-                let mut narrowed = before.clone();
-                narrowed.insert(POD_NAME.to_owned(), member.to_owned());
-                narrowed
-            }
-        };
+        let successor = self.successor.as_ref().filter(|_| member.is_some());
+        let mut wanted = successor.map_or(&before, |it| &it.selector).clone();
+        let pod = member.filter(|name| successor.is_none_or(|it| it.release != *name));
+        wanted.extend(pod.map(|it| (POD_NAME.to_owned(), it.to_owned())));
         let kept = member.map(|_| json!(before).to_string());
         let annotations = json!({ROUTED: member, SELECTOR: kept});
         self.set_selector(&found, &wanted, &annotations, armed)

@@ -218,12 +218,8 @@ impl ReleaseSpec {
                 "the source has large entries: the Raft stanza needs max_entry_size = \"{needed}\""
             ));
         }
-        match (switch.isolated, is_isolated(&self.config)) {
-            (true, false) => found.push(
-                "clients would reach the server before its child namespaces are moved".to_owned(),
-            ),
-            (false, true) => found.push("the configuration still keeps clients out".to_owned()),
-            _ => {}
+        if is_isolated(&self.config) {
+            found.push("the configuration still keeps clients out".to_owned());
         }
         found
     }

@@ -118,7 +118,7 @@ impl ReleaseControl for KubernetesPlatform {
             && !self.lacks_reads(&now)
             && now.replicas == switch.replicas
             && now.has_version_of(switch)
-            && is_isolated(&now.config) == switch.isolated)
+            && !is_isolated(&now.config))
     }
 
     async fn manual_instructions(
@@ -212,21 +212,6 @@ impl ReleaseControl for KubernetesPlatform {
 
     fn can_set_version(&self) -> bool {
         self.generates_values()
-    }
-
-    async fn isolation_obstacle(&self) -> Result<Option<String>> {
-        let why = match self.driver {
-            DriverKind::Manual => {
-                "the driver manual cannot guarantee it in time: use --driver helm or manifests"
-            }
-            _ if self.options.values.is_some() => "it needs generated values: omit --values",
-            _ if probe::needs_network_access(&self.stateful_set().await?) => {
-                "the liveness or startup probe reaches the server from outside its pod, and would restart it: use an exec probe, or \
-                 none, during the migration"
-            }
-            _ => return Ok(None),
-        };
-        Ok(Some(why.to_owned()))
     }
 
     async fn is_isolated(&self) -> Result<bool> {

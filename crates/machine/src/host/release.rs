@@ -188,16 +188,6 @@ impl ReleaseControl for HostPlatform {
     fn settings(&self) -> &dyn ServerSettings {
         self
     }
-
-    async fn isolation_obstacle(&self) -> Result<Option<String>> {
-        Ok(Some(
-            "a server on a host cannot be kept out of clients' reach".to_owned(),
-        ))
-    }
-
-    async fn is_isolated(&self) -> Result<bool> {
-        Ok(false)
-    }
 }
 
 /// The configuration file of a rollback.

@@ -7,7 +7,7 @@ use super::layout::NodeFiles;
 use super::topology::{Member, Topology};
 use baoctl_core::model::StorageKind;
 use baoctl_platform::config::{DISABLE_STANDBY_READS, quote};
-use baoctl_platform::{AUTOPILOT_INTERVAL, RaftSwitch};
+use baoctl_platform::{AUTOPILOT_INTERVALS, RaftSwitch};
 use baoctl_storage::StoreVoter;
 
 const API_ADDR: &str = "api_addr = ";
@@ -27,8 +27,9 @@ pub(super) fn member(topology: &Topology, member: &Member, files: &NodeFiles) ->
         StorageKind::Pebbledb => stanza("storage", "pebbledb", &files.store(), ""),
         StorageKind::Raft => {
             let mut options = RaftMember::new(member, applied.switch.as_ref()).options();
-            let interval = quote(AUTOPILOT_INTERVAL);
-            let _ = writeln!(options, "  autopilot_reconcile_interval = {interval}");
+            for (name, interval) in AUTOPILOT_INTERVALS {
+                let _ = writeln!(options, "  {name} = {}", quote(interval));
+            }
             for peer in &topology.members {
                 let address = quote(&peer.api());
                 let _ = writeln!(

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::isolation::{end_isolation, isolate};
+use super::isolation::end_isolation;
 use super::probe::accept_every_state;
 use crate::config::{self, RaftPeers, ServerConfig};
 use crate::standbys::{ConsistentReads, ReadyServices};
@@ -97,9 +97,6 @@ pub fn change_release(now: &CurrentRelease<'_>, wanted: &WantedRelease<'_>) -> R
     let mut config = config::switch_to_raft(&end_isolation(now.config), switch, &peers)?;
     if wanted.reads.is_some() {
         config = config::disable_standby_reads(&config)?;
-    }
-    if switch.isolated {
-        config = isolate(&config)?;
     }
     let budget = match (wanted.members, now.budget) {
         // For a single member it lets none be unavailable: no node with it could be drained.

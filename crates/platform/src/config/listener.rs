@@ -52,7 +52,6 @@ pub(super) fn choose(body: &Object) -> Option<&Object> {
 
 #[cfg(test)]
 mod tests {
-    use crate::chart::isolation::isolate;
     use crate::config::{MetricsAccess, ServerConfig};
 
     const STORAGE: &str = "storage \"file\" { path = \"/d\" }\n";
@@ -77,8 +76,7 @@ mod tests {
             r#"listener "unix" { address = "/run/bao.sock" }"#.to_owned(),
         ] {
             let before = format!("{STORAGE}{other}\n{API}");
-            let isolated = isolate(&before).unwrap();
-            for text in [before, isolated, format!("{STORAGE}{API}{other}")] {
+            for text in [before, format!("{STORAGE}{API}{other}")] {
                 let config = ServerConfig::parse(&text).unwrap();
                 assert_eq!((config.port, config.tls), (8300, true), "{text}");
                 assert_eq!(config.certificate.as_deref(), Some("/c"));

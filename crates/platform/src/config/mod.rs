@@ -29,7 +29,7 @@ pub use self::reads::{DISABLE_STANDBY_READS, disable_standby_reads};
 pub use self::seal::{have_same_seals, hide_credentials, is_reference, remove_initialize};
 pub use self::undo::restore_storage;
 use crate::chart::isolation::end_isolation;
-use crate::{AUTOPILOT_INTERVAL, RaftSwitch, Result, refused};
+use crate::{AUTOPILOT_INTERVALS, RaftSwitch, Result, refused};
 use baoctl_bao::AuditDevice;
 use baoctl_core::model::StorageKind;
 
@@ -309,8 +309,10 @@ fn raft_options(path: &str, switch: &RaftSwitch, peers: &RaftPeers) -> Value {
     let mut options = json!({
         "path": path,
         "performance_multiplier": switch.performance_multiplier.to_string(),
-        "autopilot_reconcile_interval": AUTOPILOT_INTERVAL,
     });
+    for (name, interval) in AUTOPILOT_INTERVALS {
+        options[name] = json!(interval);
+    }
     if !peers.addresses.is_empty() {
         options["retry_join"] = peers.addresses.iter().map(peer).collect();
     }
@@ -468,7 +470,7 @@ service_registration "kubernetes" {}
         assert_eq!(config.path, "/srv/bao");
         assert_eq!(new.matches("retry_join").count(), 3);
         assert!(new.contains("max_entry_size = \"2000000\""));
-        assert!(new.contains("autopilot_reconcile_interval = \"3s\""));
+        assert!(new.contains("autopilot_reconcile_interval = \"250ms\""));
         assert!(new.contains("\n      leader_api_addr"), "{new}");
         assert!(!new.contains("leader_ca_cert_file"));
         assert_eq!(switch_to_raft(&new, &switch(), &peers(false)).unwrap(), new);

@@ -30,11 +30,7 @@ fn add_large_secrets(target: &TestTarget, count: u32) {
 #[test]
 fn full_busy_cluster_is_compared_and_passes_ten_checks_and_its_damaged_follower_is_repaired() {
     let target = TestTarget::with_source(&["--entries=20"]);
-    let single = [
-        "migrate-raft",
-        "--runbook=migrate-raft-direct",
-        "--voters=1",
-    ];
+    let single = ["migrate-raft", "--voters=1"];
     run(&target, &single).expect_code(0);
     add_large_secrets(&target, 50);
     call(&target, "POST", "legacy/victim", &json!({"v": 1}));

@@ -11,6 +11,7 @@ use crate::action::support::cluster::{
     await_status, join_and_unseal, report_to_leader, start_and_unseal, unseal_node,
 };
 use crate::action::support::peers::remove_follower;
+use crate::action::support::promotion::await_promotion;
 use crate::action::support::restart::{SECOND_UNSEAL, cure_services, restart_twice_unsealed};
 use crate::action::support::rolling::start_and_open;
 use crate::action::support::voters::{find_remaining_members, read_raft_id};
@@ -173,8 +174,8 @@ pub(super) async fn rejoin_members(ctx: &Context, armed: &Armed) -> Result<Outco
         let holds = ids.iter().all(is_ready);
         Ok(Readiness::ready_if(holds, (leader, seen.clone()), seen))
     };
-    let (what, pause) = ("the members to vote", Duration::from_millis(200));
-    let (leader, seen) = ctx.wait_for(what, VOTE_LIMIT, pause, observe).await?;
+    let wait = ("the members to vote", VOTE_LIMIT);
+    let (leader, seen) = await_promotion(ctx, wait, observe, armed).await?;
     let mut source: Source = ctx.fact()?;
     source.cluster_id = match leader.seal_status().await {
         Err(_) if ctx.find_coming_seal().is_some() => found.cluster_id.clone(),

@@ -20,13 +20,6 @@ pub async fn read_configuration(
     Ok(found)
 }
 
-/// Lists what is missing or changed. Additions are no differences.
-pub fn find_differences(expected: &Configuration, found: &Configuration) -> Vec<String> {
-    let mut all = find_changes_of_clients(expected, found);
-    all.extend(find_audit_differences(expected, found));
-    all
-}
-
 /// Lists the audit devices that are missing or changed.
 pub fn find_audit_differences(expected: &Configuration, found: &Configuration) -> Vec<String> {
     let mut all = Vec::new();

@@ -47,7 +47,10 @@ pub(in crate::action) async fn split_mount_tables(
     copy: StoredCopy,
 ) -> Result<EntryEdits> {
     // A snapshot has rows already.
-    if ctx.fact::<Source>()?.namespaces == 0 || ctx.find::<Snapshot>().is_some() {
+    if ctx.fact::<Source>()?.namespaces == 0
+        || ctx.find::<Snapshot>().is_some()
+        || ctx.origin().is_on_raft()
+    {
         return Ok(EntryEdits::new());
     }
     let shares = ctx.find_source_keys().await?.decode_shares();

@@ -28,6 +28,7 @@ pub(super) mod parity;
 pub(super) mod peers;
 pub mod previous_release;
 pub(super) mod program;
+pub(super) mod promotion;
 pub(super) mod release;
 pub(super) mod restart;
 pub(super) mod return_point;

@@ -16,14 +16,6 @@ use baoctl_platform::{Automation, ClientService, PreviousRelease, RaftSwitch, Re
 pub fn raft_switch(ctx: &Context, replicas: u32) -> RaftSwitch {
     let source = ctx.find::<Source>().unwrap_or_default();
     RaftSwitch {
-        // Clients are kept out until the tables of child namespaces are moved, which happens on the
-        // only member. In a snapshot they are already where Raft has them.
-        isolated: replicas == 1
-            && source.namespaces > 0
-            && ctx.children == ChildNamespaces::Moved
-            && !ctx.has_action("write-store")
-            && !ctx.state.has_moved_namespaces()
-            && !ctx.origin().is_apart(),
         version: source.downgrade,
         ..RaftSwitch::new(replicas, source.max_entry_size)
     }

@@ -1,9 +1,11 @@
 //! The copy of the sealed data directory, converted into the snapshot that is restored.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::data_keys::data_key_fingerprints;
+use super::data_keys::{data_key_fingerprints, split_mount_tables};
+use super::parity::exact::check_converted_snapshot;
 use super::run_files::{
     SealedCopyFiles, convert_options, count_source, hash_run_file, open_run_file,
 };
@@ -14,7 +16,9 @@ use super::trial::raft_tls_of;
 use crate::action::prelude::*;
 use baoctl_checks::check::{require_all_rows, require_complete_source};
 use baoctl_checks::context::own_lock::find_own_lock;
-use baoctl_storage::{ConvertOptions, DataSource, DigestList, SourceState};
+use baoctl_storage::barrier::offline::StoredCopy;
+use baoctl_storage::convert::edit_snapshot;
+use baoctl_storage::{ConvertOptions, DataSource, DigestList, SnapshotReader, SourceState};
 
 /// Returns the sealed copy; makes it again if its files are gone or damaged.
 ///
@@ -42,6 +46,21 @@ pub async fn ensure_sealed_copy(ctx: &Context) -> Result<SealedCopy> {
         changed.join(", ")
     );
     Ok(copied)
+}
+
+/// Returns the snapshot to restore, compared with the source. Its child namespaces have Raft's tables.
+pub async fn prepare_restore(ctx: &Context) -> Result<(PathBuf, ExactCopy)> {
+    let mut path = SealedCopyFiles::of(ctx).snapshot;
+    let edits = split_mount_tables(ctx, StoredCopy::Snapshot(path.clone())).await?;
+    if !edits.is_empty() {
+        let sealed = std::mem::replace(&mut path, ctx.file(CLUSTER_SNAPSHOT));
+        let (edits, out, meter) = (edits.clone(), path.clone(), ctx.meter.clone());
+        let options = convert_options(ctx, SourceState::Sealed);
+        let open = move || SnapshotReader::open(&sealed);
+        blocking(move || edit_snapshot(open()?, &edits, &out, &options, meter.as_ref())).await?;
+    }
+    let exact = check_converted_snapshot(ctx, &path, edits).await?;
+    Ok((path, exact))
 }
 
 /// Returns true if the available old keys open the data keys of the sealed copy.

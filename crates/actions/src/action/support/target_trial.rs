@@ -2,7 +2,7 @@
 
 use super::release::raft_switch;
 use crate::action::prelude::*;
-use baoctl_platform::{RaftSwitch, TriedTarget};
+use baoctl_platform::TriedTarget;
 
 /// The calls of [`try_target`].
 pub(in crate::action) const TRIAL_CALLS: &str = "trial members: start as the switch will make them, but empty; initialise, unseal, join; remove";
@@ -17,10 +17,7 @@ pub(in crate::action) async fn try_target(
     if ctx.find::<TriedTarget>().is_some() {
         return Ok(evidence);
     }
-    let switch = RaftSwitch {
-        isolated: false,
-        ..raft_switch(ctx, ctx.replicas)
-    };
+    let switch = raft_switch(ctx, ctx.replicas);
     let (meter, migrates) = (ctx.meter.as_ref(), ctx.has_action("operator-migrate"));
     let platform = &ctx.platform;
     let tried = platform.try_target(&switch, nodes, migrates, meter, armed);

@@ -47,6 +47,17 @@ pub enum TrialData {
     Snapshot(Snapshot),
 }
 
+impl TrialData {
+    /// Returns the run's backup, or the operator's snapshot.
+    pub fn of_source(ctx: &Context) -> Result<Self> {
+        Ok(match ctx.origin() {
+            DataOrigin::Snapshot => Self::Snapshot(ctx.fact::<Snapshot>()?.with_given_path(ctx)),
+            origin if origin.is_on_raft() => Self::Snapshot(ctx.fact::<Backup>()?.into_snapshot()),
+            _ => Self::LiveArchive(ctx.fact::<Backup>()?.archive),
+        })
+    }
+}
+
 /// A Raft TLS keyring to add to the data. The scratch node leads only if the old key opens it too.
 type RaftTls = Option<Vec<u8>>;
 
@@ -179,9 +190,6 @@ async fn open_on_scratch_node(
     (timings.end, timings.migrator) = ctx.platform.estimate_overhead(timings.start);
     if ctx.platform.has_controller() && ctx.lacks_token().await? {
         timings.end *= STOPS_WITHOUT_TOKEN;
-    }
-    if source.namespaces > 0 {
-        timings.namespaces = 2.0 * (timings.start + timings.reopen);
     }
     if !ctx.lacks_keys() {
         source.cluster_id = check_cluster_id(node, &source).await?;

@@ -6,7 +6,7 @@
 use itertools::Itertools;
 
 use super::client_entries::{ClientEntries, ClientTraits, Issuer};
-use crate::check::{Findings, SnapshotFile};
+use crate::check::{DEFAULT_RUNBOOK, Findings, SnapshotFile};
 use crate::context::{ChildNamespaces, Context, JOIN_CLUSTER, Keys, Remedy, Result};
 use baoctl_bao::Node;
 use baoctl_core::event::Level;
@@ -32,13 +32,9 @@ pub(in crate::check) async fn check_move(
         return Ok(());
     }
     if ctx.has_action("operator-migrate") && entries.has_issuer_file() {
-        findings.remedy = Some(Remedy::OtherRunbook("migrate-raft-direct"));
+        findings.remedy = Some(Remedy::OtherRunbook(DEFAULT_RUNBOOK));
         let why = "`bao operator migrate` loses the setting `issuer` of identity tokens";
-        findings.fail(
-            ISSUER,
-            why,
-            "use the runbook migrate-raft-direct, which keeps it",
-        );
+        findings.fail(ISSUER, why, "use the runbook migrate-raft, which keeps it");
     }
     let mut entries = entries.clone();
     entries.fill_from_files(ctx).await;

@@ -289,6 +289,8 @@ impl State {
             }
             Mark::RestoreReceived => self.restore_received = true,
             Mark::NamespacesMoved => self.namespaces_moved = true,
+            Mark::StabilizationShortened => self.stabilization_shortened = true,
+            Mark::StabilizationRestored => self.stabilization_shortened = false,
         }
     }
 

@@ -55,6 +55,7 @@ pub struct State {
     spans: Vec<Span>,
     restore_received: bool,
     namespaces_moved: bool,
+    stabilization_shortened: bool,
     max_outage_ms: Option<u64>,
     ended_at: Option<Timestamp>,
     /// The end before the run was resumed. Any further work of the run clears it.
@@ -373,6 +374,11 @@ impl State {
     /// True when every voter has received the whole restore, since the last rewind.
     pub const fn is_restore_received(&self) -> bool {
         self.restore_received
+    }
+
+    /// True while the run may have shortened autopilot's stabilization time.
+    pub const fn has_shortened_stabilization(&self) -> bool {
+        self.stabilization_shortened
     }
 
     /// True when the tables of the child namespaces are moved, since the last rewind.

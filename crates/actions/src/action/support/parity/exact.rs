@@ -55,38 +55,49 @@ pub(in crate::action) async fn check_written_store(
     let check = prepare_check(ctx, name.clone(), edits.keys().cloned().collect())?;
     blocking(move || {
         if !edits.is_empty() {
-            let found = read_store(&store, |entries| find_edited(entries, &edits))?;
-            for (key, value) in &edits {
-                let is_right = found.get(key) == value.as_deref().map(Digest::of);
-                ensure!(
-                    is_right,
-                    "{name} does not have {key} as baoctl made it. {NEXT}"
-                );
-            }
+            read_store(&store, |entries| check_edits(&name, entries, &edits))?;
         }
         read_store(&store, check)
     })
     .await
 }
 
-/// Returns those of the entries that have an edit.
-fn find_edited(entries: &mut dyn DigestSource, edits: &EntryEdits) -> Result<DigestList> {
+/// Refuses entries that lack one of the edits.
+fn check_edits(name: &str, entries: &mut dyn DigestSource, edits: &EntryEdits) -> Result<()> {
     let (mut found, mut key) = (DigestList::default(), String::new());
     while let Some(digest) = entries.next_digest(&mut key)? {
         if edits.contains_key(&key) {
             found.push(&key, digest)?;
         }
     }
-    Ok(found)
+    for (key, value) in edits {
+        let is_right = found.get(key) == value.as_deref().map(Digest::of);
+        ensure!(
+            is_right,
+            "{name} does not have {key} as baoctl made it. {NEXT}"
+        );
+    }
+    Ok(())
 }
 
-/// Refuses the snapshot to restore unless it has exactly the source's entries.
+/// Refuses the snapshot to restore unless it has exactly the source's entries, with these edits.
 ///
 /// A server checks the sums in a snapshot before it replaces its store with the entries.
-pub async fn check_converted_snapshot(ctx: &Context) -> Result<ExactCopy> {
-    let path = SealedCopyFiles::of(ctx).snapshot;
-    let check = prepare_check(ctx, path.display().to_string(), BTreeSet::new())?;
-    blocking(move || check(&mut SnapshotDigests(SnapshotReader::open(&path)?))).await
+pub(in crate::action) async fn check_converted_snapshot(
+    ctx: &Context,
+    path: &Path,
+    edits: EntryEdits,
+) -> Result<ExactCopy> {
+    let (name, path) = (path.display().to_string(), path.to_owned());
+    let check = prepare_check(ctx, name.clone(), edits.keys().cloned().collect())?;
+    blocking(move || {
+        let open = || SnapshotReader::open(&path).map(SnapshotDigests);
+        if !edits.is_empty() {
+            check_edits(&name, &mut open()?, &edits)?;
+        }
+        check(&mut open()?)
+    })
+    .await
 }
 
 /// Returns the test for the keys that a copy must have as the source has them.

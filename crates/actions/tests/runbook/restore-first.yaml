@@ -1,11 +1,7 @@
-# yaml-language-server: $schema=../docs/runbook.schema.json
-#
-# Moves a server on file storage to Raft with the shortest outage. baoctl writes the Raft store of the
-# first member itself, so there is no temporary cluster and no restore. The format of that store is
-# internal to OpenBao: the server's own version opens one before the outage.
+# A runbook as users may have copied it: it restores into one member, and has earlier names.
 version: 1
-name: migrate-raft-direct
-title: File storage to Raft, by writing the Raft store directly
+name: migrate-raft-fast
+title: File storage to Raft, restore before join
 operation: migrate-raft
 replicas: 3
 steps:
@@ -19,12 +15,11 @@ steps:
       - list-clients: {}
 
   - id: test-keys
-    title: Test the keys or the seal on a trial Raft store, and preview the switch
+    title: Test the unseal keys with a trial restore, and preview the switch
     rollback: removes the run's NetworkPolicy, if it added one; the server is unchanged
     actions:
       - read-keys: {}
       - trial-restore: {}
-      - trial-store: {}
       - preview-switch: {}
       - open-ports: {}
       - back-up-volume: {}
@@ -44,14 +39,22 @@ steps:
       - write-migration-lock: {}
       - copy-sealed-data: {include-raft-tls: true}
       - switch-to-raft: {replicas: 1}
-
-  - id: migrate
-    title: Write the data as a Raft store, then start and unseal the first member
-    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
-    actions:
-      - write-store: {}
       - replace-source: {}
       - await-storage: {storage: raft}
+
+  - id: init
+    title: Initialise a temporary cluster of one member
+    rollback: possible until `baoctl cleanup`, without data loss
+    actions:
+      - init: {}
+      - unseal: {members: first, key: temporary}
+
+  - id: restore
+    title: Restore the data and unseal it with the old keys
+    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
+    actions:
+      - restore: {rewind-to: init}
+      - move-namespaces: {rewind-to: init}
       - unseal: {members: first, key: old}
       - return-unseal-key: {}
       - delete-temporary-keys: {}

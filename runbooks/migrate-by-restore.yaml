@@ -1,14 +1,14 @@
 # yaml-language-server: $schema=../docs/runbook.schema.json
 #
-# Moves a server on file storage to Raft. The data is restored into one voter, which serves clients
-# again before the followers exist; they join with the old keys.
+# Moves a server on file storage to Raft through OpenBao's API alone. All voters form a temporary cluster, and the data
+# is restored into it. Clients wait for all of that, much longer than with migrate-raft.yaml.
 version: 1
-name: migrate-raft-fast
-title: File storage to Raft, restore before join
+name: migrate-by-restore
+title: File storage to Raft, by a restore into a temporary cluster
 operation: migrate-raft
 replicas: 3
 steps:
-  - id: backup
+  - id: snapshot
     title: Check everything and back up the live data
     rollback: nothing to undo, the server is unchanged
     manual: [back-up-volume]
@@ -17,8 +17,8 @@ steps:
       - back-up: {}
       - list-clients: {}
 
-  - id: test-keys
-    title: Test the unseal keys with a trial restore, and preview the switch
+  - id: record-keys
+    title: Test the keys and the new server on a copy of the data
     rollback: removes the run's NetworkPolicy, if it added one; the server is unchanged
     actions:
       - read-keys: {}
@@ -27,56 +27,51 @@ steps:
       - open-ports: {}
       - back-up-volume: {}
 
-  - id: switch
-    title: Seal the source, copy its data and switch the release to one Raft member
+  - id: apply
+    title: "Seal the source, copy its data and apply Raft: the outage starts"
     rollback: possible until `baoctl cleanup`, without data loss
     actions:
-      - preview-switch: {replicas: 1}
+      - preview-switch: {}
       - prepare-followers: {}
       - open-ports: {}
       - suspend-automation: {}
-      - route-to-first: {}
       - stash-unseal-key: {}
       - stop-other-cluster: {}
       - seal-source: {}
       - write-migration-lock: {}
       - copy-sealed-data: {include-raft-tls: true}
-      - switch-to-raft: {replicas: 1}
+      - switch-to-raft: {}
       - replace-source: {}
       - await-storage: {storage: raft}
 
   - id: init
-    title: Initialise a temporary cluster of one member
+    title: Initialise a temporary cluster
     rollback: possible until `baoctl cleanup`, without data loss
     actions:
       - init: {}
       - unseal: {members: first, key: temporary}
 
-  - id: restore
-    title: Restore the data and unseal it with the old keys
-    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
-    actions:
-      - restore: {rewind-to: init}
-      - move-namespaces: {rewind-to: init}
-      - unseal: {members: first, key: old}
-      - return-unseal-key: {}
-      - delete-temporary-keys: {}
-
   - id: join
-    title: Start every member and join it to the leader
-    rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
+    title: Join the followers to the temporary cluster
+    rollback: possible until `baoctl cleanup`, without data loss
     actions:
-      - switch-to-raft: {}
-      - await-storage: {storage: raft}
       - join: {}
 
   - id: unseal
     title: Unseal every member and wait until all of them vote
+    rollback: possible until `baoctl cleanup`, without data loss
+    actions:
+      - unseal: {members: followers, key: temporary}
+      - await-voters: {}
+
+  - id: restore
+    title: "Restore the data and unseal it with the old keys: clients return"
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
-      - unseal: {members: followers, key: old}
-      - route-to-all: {}
-      - await-voters: {}
+      - restore: {rewind-to: init}
+      - unseal: {members: all, key: old}
+      - return-unseal-key: {}
+      - delete-temporary-keys: {}
 
   - id: verify
     title: Compare every entry on every voter with the source
@@ -88,8 +83,8 @@ steps:
       - compare-entries: {}
       - sync-clients: {}
 
-  - id: finish
-    title: Land the change in Git with --repo, resume the Jobs and test backups
+  - id: land
+    title: Resume the Jobs, test backups, and with --repo commit to Git
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     manual: [update-git]
     actions:
