@@ -60,6 +60,7 @@ steps:
     title: Start any followers, which find the leader
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--keep-writes` or `--export`
     actions:
+      - open-ports-in-rescue: {}
       - switch-to-raft: {}
       - await-storage: {storage: raft}
       - join: {}

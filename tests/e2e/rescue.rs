@@ -43,6 +43,11 @@ pub fn full_upgrade_to_2_7_that_stopped_the_server_is_rescued() -> Figures {
     }
     let output = release.run(&release.with_consent(&MIGRATE)).expect(0);
     restored(&release, &output);
+    for put_off in ["open-ports", "prepare-followers"] {
+        assert!(output.finished(put_off).contains("clients are down"));
+    }
+    let tried = output.finished("open-ports-in-rescue");
+    assert!(tried.contains("reach each other"), "{tried}");
     release.expect_hook_unseals();
     release.verify();
     Figures::default()

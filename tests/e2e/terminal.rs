@@ -127,7 +127,7 @@ pub fn full_answers_alone_move_a_release_and_resume_it() -> Figures {
         at,
         &format!("baoctl {} {flags} --ask-keys", migrate.join(" ")),
     );
-    let at = first.reply(at, "[y/N]", "y");
+    let at = first.expect(at, "the rest of step record-keys runs first");
     let at = first.expect(at, "to confirm");
     first.assert_fits("migrate-raft, live", "The outage ends in step");
     first.assert_fits("? apply", "to confirm");

@@ -51,7 +51,7 @@ fn resume_repeats_an_outdated_trial_restore() {
             let lab = stop_overnight(scenario, point).await;
             run_to_end(&lab, 1).await.unwrap();
             assert_eq!(count_results(&lab, "trial-restore"), 2, "{runbook}");
-            let stores = if runbook.ends_with("direct") { 2 } else { 0 };
+            let stores = if runbook == "migrate-raft" { 2 } else { 0 };
             assert_eq!(count_results(&lab, "trial-store"), stores, "{runbook}");
         });
     }

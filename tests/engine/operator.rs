@@ -144,6 +144,75 @@ fn planned_steps_after_seal_ask_nothing() {
     }
 }
 
+/// Lists the steps of the approved questions and the kinds of the started actions, in their order.
+fn list_questions_and_effects(lab: &Lab) -> Vec<String> {
+    let name = |record| match record {
+        Record::Confirmed { step, .. } => Some(format!("? {step}")),
+        Record::Intent { action, .. } => Some(action.kind.clone()),
+        _ => None,
+    };
+    lab.records().into_iter().filter_map(name).collect()
+}
+
+#[track_caller]
+fn assert_order(all: &[String], expected: &[&str]) {
+    let found = all.iter().filter(|it| expected.contains(&it.as_str()));
+    assert_eq!(Vec::from_iter(found), expected, "{all:?}");
+}
+
+#[test]
+fn person_answers_once_after_the_trial_and_before_the_first_change() {
+    let mut lab = Scenario::of("migrate-raft", ONE).lab();
+    lab.consent = Consent::AtTerminal;
+    in_virtual_time(run_to_end(&lab, 1)).unwrap();
+    assert_eq!(lab.questions().len(), 1, "{:?}", lab.questions());
+    let all = list_questions_and_effects(&lab);
+    let first_change = all.iter().position(|it| it == "open-ports").unwrap();
+    assert_order(&all[..first_change], &["trial-restore", "? apply"]);
+}
+
+#[test]
+fn early_consent_ends_with_its_process() {
+    let at_terminal = || {
+        let mut lab = Scenario::of("migrate-raft", ONE).lab();
+        lab.consent = Consent::AtTerminal;
+        lab
+    };
+    let points = crate::scripted::undisturbed(at_terminal, None);
+    let prepared = |it: &String| it.contains("step finished: record-keys");
+    let crash = Faults::at(points.iter().position(prepared).unwrap(), Fault::Crash);
+    let lab = at_terminal();
+    in_virtual_time(async {
+        assert!(!lab.process(&Arc::new(crash)).await.is_finished());
+        run_to_end(&lab, 1).await.unwrap();
+    });
+    let all = list_questions_and_effects(&lab);
+    assert_order(&all, &["? apply", "? apply", "seal-source"]);
+}
+
+#[test]
+fn preparation_alone_asks_for_no_outage() {
+    let lab = Scenario::of("migrate-raft", ONE).lab();
+    let mut lab = lab.ranged(None, Some("record-keys"));
+    lab.consent = Consent::AtTerminal;
+    in_virtual_time(lab.process(&Arc::new(Faults::none())));
+    let asked = Vec::from_iter(lab.questions().into_iter().map(|it| it.step));
+    assert_eq!(asked, ["record-keys"]);
+}
+
+#[test]
+fn rescue_asks_once_and_serves_before_it_prepares_the_followers() {
+    let mut lab = Scenario::of("migrate-raft", ONE).upgraded().lab();
+    lab.consent = Consent::AtTerminal;
+    in_virtual_time(run_to_end(&lab, 1)).unwrap();
+    assert_eq!(lab.questions().len(), 1, "{:?}", lab.questions());
+    let all = list_questions_and_effects(&lab);
+    let for_followers = |it: &String| it.starts_with("open-ports") || it == "prepare-followers";
+    let (down, served) = all.split_at(all.iter().position(|it| it == "unseal").unwrap());
+    assert!(!down.iter().any(for_followers), "{all:?}");
+    assert!(served.iter().any(for_followers), "{all:?}");
+}
+
 #[test]
 fn declined_redo_keeps_leftovers() {
     for scenario in RESTORING {

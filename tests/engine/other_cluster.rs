@@ -29,7 +29,7 @@ fn sealed_cluster_is_saved_without_an_outage() {
         let saved = data_dir::unpack(&lab.saved_cluster()).unwrap();
         assert!(saved.contains_key(NEW_SECRET));
         assert_eq!(lab.state().outage_started_at(), None);
-        assert!(lab.world().is_active("openbao-0"));
+        assert!(lab.world().is_served());
     });
 }
 

@@ -14,7 +14,10 @@ async fn run_process(lab: &Lab) -> String {
 
 /// Brings the simulated servers to the same step, and replaces all files by the recorded ones.
 async fn released(state: &str) -> Lab {
-    let lab = Lab::beside_source().ranged(None, (state == "midway").then_some("switch"));
+    let recorded = tempfile::tempdir().unwrap();
+    fixtures::unpack("migrate-vault", state, recorded.path());
+    let lab = Lab::beside_source().following(&recorded.path().join("run/journal.jsonl"));
+    let lab = lab.ranged(None, (state == "midway").then_some("switch"));
     run_process(&lab).await;
     std::fs::remove_dir_all(lab.path("run")).unwrap();
     fixtures::unpack("migrate-vault", state, &lab.path(""));

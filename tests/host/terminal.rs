@@ -31,8 +31,7 @@ fn first_migration_of_the_guide_works_as_it_is_printed() {
     let mut checked = start(&host, check);
     assert_eq!(checked.end(), 0, "{}", checked.transcript());
     let mut session = start(&host, migrate);
-    let at = session.reply(0, "[y/N]", "y");
-    let at = session.reply(at, "to confirm", "openbao");
+    let at = session.reply(0, "to confirm", "openbao");
     session.expect(at, "0 missing, 0 unexplained");
     assert_eq!(session.end(), 0, "{}", session.transcript());
     assert_serves(&host, "raft");
@@ -49,7 +48,6 @@ fn full_answers_alone_move_a_unit_and_resume_it() {
         at,
         "baoctl migrate-raft --unit openbao --keys-file keys.json",
     );
-    let at = first.reply(at, "[y/N]", "y");
     let at = first.expect(at, "to confirm");
     first.assert_fits("migrate-host, live", "estimates the outage");
     first.assert_fits("? apply", "to confirm");

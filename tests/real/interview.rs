@@ -159,7 +159,6 @@ fn wrong_share_and_escape_change_nothing() {
         at,
         [&source.shares[0], &source.shares[1], &wrong],
     );
-    let at = session.reply(at, "[y/N]", "y");
     let at = session.expect(at, "error: ");
     let at = session.expect(at, "mistyped");
     session.expect(at, "next:");
@@ -205,8 +204,8 @@ fn nine_steps_with_typed_keys_are_resumed_and_each_screen_fits() {
     let at = first.choose(0, KEYS, "type them now");
     let at = source.type_keys(&mut first, at, shares);
     let at = first.expect(at, "--ask-keys\r");
-    let at = first.reply(at, "[y/N]", "y");
     let at = first.expect(at, "Type local to confirm");
+    assert!(!first.output().contains("[y/N]"));
     let plan = first.assert_fits("migrate-raft, live", "The outage ends in step");
     for word in "snapshot record-keys apply init join unseal restore verify land".split(' ') {
         assert!(plan.contains(&format!(" {word} ")), "no {word} in\n{plan}");

@@ -53,7 +53,7 @@ fn servers_on_real_data_end_with_a_rehearsal_that_is_stopped_or_killed() {
             servers.iter().any(|it| it.instance.is_some())
         };
         let mut running = target.start(&rehearse);
-        running.until_step("backup");
+        running.until_step("snapshot");
         assert!(is_running());
         running.signal(signal);
         let failed = running.until(|it| it["event"] == "failed");

@@ -23,7 +23,8 @@ fn renew(target: &TestTarget, login: &Value, ttl: &str) {
 fn consent_counts_the_leases_that_end_within_the_estimate() {
     let (target, database) = start();
     let [short, _long] = [(); 2].map(|()| lease_login(&target, "", "1h"));
-    target.migrate("migrate-raft", "record-keys");
+    // Its outage is long enough for a lease to end in it.
+    target.migrate("migrate-by-restore", "record-keys");
     let ask = || target.run(&["resume", "--yes"]);
     let question = ask();
     question.expect_words(&["clients are not served for about"]);

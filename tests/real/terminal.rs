@@ -63,7 +63,7 @@ fn signal_at_a_question_restores_the_terminal_settings() {
     for (args, question, number) in [
         (&["--ask-keys", "--yes"][..], "unseal share 1 of 1", 2),
         (&["--ask-keys", "--yes"], "unseal share 1 of 1", 15),
-        (&[], "[y/N]", 15),
+        (&["--until=record-keys"], "[y/N]", 15),
     ] {
         let args = [&["migrate-raft", "--platform", "local"], args].concat();
         let before = open_terminal().master.get_termios().unwrap();
@@ -90,10 +90,7 @@ fn declined_outage_leaves_the_source_serving() {
     let migrate = ["migrate-raft", "--platform=local", "--standby-reads"];
     let mut session = start_session(&target, &migrate);
     let at = session.expect(0, "Plan");
-    // Backups need no confirmation; the trial restore changes a scratch node.
-    let at = session.expect(at, "record-keys");
-    let at = session.expect(at, "[y/N]");
-    session.answer("y");
+    // The backup and the trial leave the server as it is, so the consent is the only question.
     let at = session.expect(at, "✓ 2/9 record-keys");
     // The outage needs the typed name, and a wrong one does not confirm it.
     let at = session.expect(at, "clients are not served for about");

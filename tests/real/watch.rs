@@ -48,9 +48,9 @@ fn watch_shows_changes_and_the_estimated_outage() {
         .run(&[MIGRATE.as_slice(), &["--until", "record-keys"]].concat())
         .expect_code(0);
     let third = watch(&target, &["--max-outage", "10m"], 0);
-    assert!(third["outage"].as_f64() > Some(1.0), "{third}");
+    assert!(third["outage"].as_f64() > Some(0.1), "{third}");
     assert!(third["drift"].is_null(), "{third}");
-    watch(&target, &["--max-outage", "1s"], 5);
+    watch(&target, &["--max-outage", "100ms"], 5);
     // `watch` waits until the estimate fits, and exits.
     watch(&target, &["--every", "100ms", "--max-outage", "10m"], 0);
     let left: Vec<String> = std::fs::read_dir(target.work().join("run"))
@@ -63,7 +63,7 @@ fn watch_shows_changes_and_the_estimated_outage() {
     let file = target.work().join("local.json");
     let mut topology: Value = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
     let two_replicas = json!({"replicas": 2, "max_entry_size": null, "performance_multiplier": 1});
-    let changed = json!({"storage": "file", "apply": two_replicas});
+    let changed = json!({"storage": "file", "switch": two_replicas});
     topology["history"].as_array_mut().unwrap().push(changed);
     std::fs::write(&file, topology.to_string()).unwrap();
     let drifted = watch(&target, &[], 0);

@@ -23,11 +23,11 @@ impl Engine<'_> {
     ///
     /// The consent to the outage covers all planned steps after it: no question is open while clients
     /// are down. Programs of the runbook that run later have their own questions.
-    pub(super) async fn confirm_step(&self, step: &Step, index: usize) -> Result<()> {
-        if self.journal.is_none() {
+    pub(super) async fn confirm_step(&self, index: usize) -> Result<()> {
+        if self.journal.is_none() || self.is_covered_by_next(index) {
             return Ok(());
         }
-        let state = self.state();
+        let (step, state) = (&self.plan.steps[index], self.state());
         let consent = self.plan.operation().profile().consent;
         let is_idle =
             |it: &StepAction| Some(it.kind) == consent && !it.inner.applies(&self.context(it));
@@ -60,6 +60,9 @@ impl Engine<'_> {
         let steps = &self.plan.steps;
         let (number, of) = (index + 1, steps.len());
         let text = format!("step {number} of {of}, {}: {}", step.id, step.title);
+        if asks_consent && state.is_confirmed_in_last_process(&step.id, &text) {
+            return Ok(());
+        }
         let time_to_serve = estimate_time_to_serve(self.plan, &state);
         let own = step
             .actions
@@ -85,10 +88,9 @@ impl Engine<'_> {
             consequences
                 .extend(closing.flat_map(|it| it.inner.describe_consequences(&self.context(it))));
         }
-        let until = self.range.until.as_deref();
-        let until = until
-            .and_then(|id| self.plan.find_step(id).ok())
-            .unwrap_or(steps.len() - 1);
+        let unfinished = steps[..index].last().filter(|it| !it.is_done(&state));
+        consequences.extend(unfinished.map(|it| format!("the rest of step {} runs first", it.id)));
+        let until = self.find_last_step();
         let later = steps[..=until].iter().skip(index + 1);
         // The summary at a terminal lists them.
         let manual = later.clone().filter(|_| !is_attended);
@@ -116,6 +118,46 @@ impl Engine<'_> {
             confirmation,
         })
         .await
+    }
+
+    /// Returns the index of the step after which this process stops.
+    fn find_last_step(&self) -> usize {
+        let until = self.range.until.as_deref();
+        let until = until.and_then(|id| self.plan.find_step(id).ok());
+        until.unwrap_or(self.plan.steps.len() - 1)
+    }
+
+    /// True if the consent of the next step stands for the question of this one.
+    ///
+    /// A person then answers once, and need not return after the trials. The harmless ones come before
+    /// that question, which quotes what they measure.
+    fn is_covered_by_next(&self, index: usize) -> bool {
+        if !self.operator.can_wait() || index >= self.find_last_step() {
+            return false;
+        }
+        let (state, consent) = (self.state(), self.plan.operation().profile().consent);
+        let (step, next) = (&self.plan.steps[index], &self.plan.steps[index + 1]);
+        // The consent shows what a diagnosis has found, and a program may change anything.
+        let stands_alone = |it: &StepAction| {
+            it.impact > Impact::Change
+                || it.details.has(Property::Diagnosis)
+                || it.inner.is_foreign()
+        };
+        let mut remaining = step.actions.iter().filter(|it| !it.is_done(&state));
+        next.actions.iter().any(|it| Some(it.kind) == consent)
+            && !self.plan.has_point_of_consent_passed(&state)
+            && !remaining.any(stands_alone)
+    }
+
+    /// Asks for the consent of the next step, before the first change that it stands for.
+    async fn confirm_early(&self, action: &StepAction) -> Result<()> {
+        let is_change = action.impact > Impact::Read && !action.details.has(Property::Harmless);
+        match self.plan.position(&action.step) {
+            Some(index) if is_change && self.is_covered_by_next(index) => {
+                Box::pin(self.confirm_step(index + 1)).await
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Adds what the run does to earlier ones and, before the outage, the warnings of the checks.
@@ -288,6 +330,7 @@ impl Engine<'_> {
 
     /// Asks the question of the action itself, unless it was already approved.
     pub(super) async fn confirm_action(&self, action: &StepAction, ctx: &Context) -> Result<()> {
+        self.confirm_early(action).await?;
         if action.details.has(Property::LeadsToOutage) {
             // `prepare-followers` may have added to the estimate since the step started.
             let state = self.state();

@@ -186,7 +186,7 @@ impl Engine<'_> {
         }
         self.run_until_limit(async {
             self.pause_if_requested(step).await?;
-            self.confirm_step(step, index).await
+            self.confirm_step(index).await
         })
         .await?;
         // The wait for the operator is no time of the step.

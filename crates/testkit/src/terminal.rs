@@ -151,10 +151,8 @@ impl Session {
     pub fn answer_offline_migration(&mut self, share: &str) -> usize {
         let at = self.choose(0, "Where are the keys?", "type them now");
         let at = self.reply(at, "unseal share 1", share);
-        let mut at = self.reply(at, "unseal share 2", "");
-        for _ in 0..2 {
-            at = self.reply(at, "[y/N]", "y");
-        }
+        let at = self.reply(at, "unseal share 2", "");
+        let at = self.reply(at, "[y/N]", "y");
         self.expect(at, "your keys open the data")
     }
 

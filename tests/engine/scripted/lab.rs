@@ -254,6 +254,13 @@ impl Lab {
         self.events.lock().unwrap().clone()
     }
 
+    /// Follows the runbook that a journal has recorded.
+    pub fn following(mut self, journal: &std::path::Path) -> Self {
+        let state = journal::read(journal).unwrap();
+        self.loaded = Loaded::recorded(state.runbook().unwrap()).unwrap();
+        self
+    }
+
     /// Follows the runbook with another number of voters.
     pub fn with_voters(mut self, voters: u32) -> Self {
         self.loaded = self.loaded.with_voters(voters).unwrap();

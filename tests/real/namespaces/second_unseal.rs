@@ -59,7 +59,7 @@ fn move_by_hand(storage: &str) -> TestTarget {
     release["bao"] = json!(pebbledb::bao());
     release["history"][0]["storage"] = json!(storage);
     let settings = if storage == "raft" {
-        release["history"][0]["apply"] =
+        release["history"][0]["switch"] =
             json!({"replicas": 1, "max_entry_size": null, "performance_multiplier": 1});
         json!({"path": data, "node_id": FIRST, "performance_multiplier": "1"})
     } else {

@@ -152,9 +152,16 @@ kinds::table! { |planned|
         Deadline("seal-source", "clients would wait for volumes and images");
 
     /// Opens the ports between the members, and tests them between their nodes.
-    OpenPorts {}: "open-ports", Change, Leftover, [ForFollowers] => open_ports::OpenPorts,
+    OpenPorts {}: "open-ports", Change, Leftover, [ForFollowers]
+        => open_ports::OpenPorts { is_late: false },
         Prerequisite("preflight", "the followers' nodes must be checked first"),
         Deadline("seal-source", "closed ports would be found only in the outage");
+
+    /// Does that in a rescue, once clients are served. The followers are not prepared earlier then.
+    OpenPortsInRescue {}: "open-ports-in-rescue", Change, Leftover, [Single, ForFollowers]
+        => open_ports::OpenPorts { is_late: true },
+        Prerequisite("write-store", "a temporary cluster needs its followers earlier"),
+        Deadline("join", "the followers would reach no leader");
 
     /// Suspends Jobs and reconcilers that act on the release, and awaits their pods' end.
     SuspendAutomation {}: "suspend-automation", Change, Ordered, [Single, NoRewind, LeadsToOutage, ForServer]

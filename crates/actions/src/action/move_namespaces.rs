@@ -1,4 +1,4 @@
-//! Ends what a recorded run has begun for its child namespaces.
+//! Ends what a recorded run has started for its child namespaces.
 //!
 //! Such a run may have taken the server out of clients' reach, and restored tables that Raft cannot
 //! use. Today `restore` sends the right ones, so it is repeated then.

@@ -5,19 +5,37 @@
 use std::collections::BTreeMap;
 
 use super::prelude::*;
-use super::support::target_trial::{TRIAL_CALLS, try_target};
+use super::support::target_trial::{TRIAL_CALLS, serves_first, try_target};
 
 /// See [`super::ActionSpec::OpenPorts`].
-pub struct OpenPorts;
+pub struct OpenPorts {
+    /// True for [`super::ActionSpec::OpenPortsInRescue`].
+    pub is_late: bool,
+}
+
+impl OpenPorts {
+    /// Says why this run has nothing to do at this place.
+    fn explain_idle(&self, ctx: &Context) -> Option<&'static str> {
+        if !ctx.platform.has_network() {
+            return Some("members on this machine have no network between them");
+        }
+        match (self.is_late, serves_first(ctx)) {
+            (false, true) => Some("clients are down: the first member starts before that"),
+            (true, false) => Some("that was done before the outage"),
+            _ => None,
+        }
+    }
+}
 
 #[async_trait]
 impl Action for OpenPorts {
     fn title(&self, _: &Context) -> String {
-        "open the ports between the members, and test them between their nodes".to_owned()
+        let when = if self.is_late { "in a rescue, " } else { "" };
+        format!("{when}open the ports between the members, and test them between their nodes")
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        if !ctx.platform.has_network() {
+        if self.explain_idle(ctx).is_some() {
             return Ok(Vec::new());
         }
         let closed = ctx.platform.closed_ports().await?;
@@ -30,8 +48,7 @@ impl Action for OpenPorts {
 
     /// Done if the ports are open, and the nodes that the members will run on are tested.
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
-        if !ctx.platform.has_network() {
-            let why = "members on this machine have no network between them";
+        if let Some(why) = self.explain_idle(ctx) {
             return Ok(Observation::NotApplicable(why.to_owned()));
         }
         let placed = placed_followers(ctx);

@@ -9,6 +9,7 @@ use futures_util::future::join_all;
 
 use super::prelude::*;
 use super::support::cluster::check_no_raft_files;
+use super::support::target_trial::serves_first;
 
 /// See [`super::ActionSpec::PrepareFollowers`].
 pub struct PrepareFollowers;
@@ -20,16 +21,22 @@ impl Action for PrepareFollowers {
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        Ok(calls![if ctx.platform.has_controller() =>
-            "each follower: create its PVCs if they are absent",
-            "each follower: run a helper pod with them and the server's image on the node where it \
-             would run; inspect its volume; delete the pod",
-        ])
+        Ok(
+            calls![if ctx.platform.has_controller() && !serves_first(ctx) =>
+                "each follower: create its PVCs if they are absent",
+                "each follower: run a helper pod with them and the server's image on the node where it \
+                 would run; inspect its volume; delete the pod",
+            ],
+        )
     }
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         if !ctx.platform.has_controller() {
             let why = "members on this machine need neither volumes nor an image";
+            return Ok(Observation::NotApplicable(why.to_owned()));
+        }
+        if serves_first(ctx) {
+            let why = "clients are down: the first member starts before the others";
             return Ok(Observation::NotApplicable(why.to_owned()));
         }
         Ok(Observation::of_fact(ctx, evidence))

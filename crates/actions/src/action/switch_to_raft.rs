@@ -49,6 +49,12 @@ fn clears_first_member(ctx: &Context) -> bool {
     !ctx.is_temporary_cluster() || ctx.origin().is_apart()
 }
 
+/// True while the members may hold a store that this run has written.
+fn has_written_store(ctx: &Context) -> bool {
+    let written = ctx.find_action("write-store");
+    written.is_some_and(|(_, it)| it.has_started() && !it.undone)
+}
+
 /// Refuses Raft files that no server has opened. The preflight checks may be long ago.
 async fn check_volumes_are_empty(ctx: &Context) -> Result<()> {
     for member in ctx.platform.members() {
@@ -263,7 +269,7 @@ impl Action for SwitchToRaft {
         }
         // Members with data of clients may serve: all of them stop before the release changes.
         if clears_first_member(ctx) && ctx.platform.release().await?.storage == StorageKind::Raft {
-            if ctx.origin().is_apart() {
+            if ctx.origin().is_apart() && !has_written_store(ctx) {
                 check_members_are_empty(ctx).await?;
             }
             clear_raft_files(ctx, &armed).await?;

@@ -1,7 +1,7 @@
 //! Restores a copy on a scratch node, and decrypts every entry with the old keys.
 
 use super::prelude::*;
-use super::support::target_trial::{TRIAL_CALLS, try_target, waits_for_open_ports};
+use super::support::target_trial::{TRIAL_CALLS, is_put_off, try_target};
 use super::support::trial::{
     TrialData, check_tables_split, explain_outdated_trial, run_trial_restore, undo_trial,
     writes_store,
@@ -68,7 +68,7 @@ impl Action for TrialRestore {
                 file.display()
             ));
         }
-        if ctx.platform.has_network() && !waits_for_open_ports(ctx) {
+        if ctx.platform.has_network() && !is_put_off(ctx) {
             calls.push(TRIAL_CALLS.to_owned());
         }
         Ok(calls)
@@ -98,7 +98,7 @@ impl Action for TrialRestore {
         if trial.source != ctx.fact()? {
             evidence = evidence.with(&trial.source);
         }
-        if waits_for_open_ports(ctx) {
+        if is_put_off(ctx) {
             return Ok(evidence.into());
         }
         Ok(try_target(ctx, &[], evidence, &armed).await?.into())

@@ -31,7 +31,17 @@ pub(in crate::action) async fn try_target(
     Ok(evidence.with(&tried))
 }
 
-/// True if `open-ports` will make the trial: a second member may be unable to join before it.
-pub(in crate::action) fn waits_for_open_ports(ctx: &Context) -> bool {
-    ctx.replicas > 1 && ctx.has_action("open-ports")
+/// True if no client is served, and the first member starts before any pod that only prepares.
+///
+/// Those pods keep an outage short. Here they would only add to it.
+pub(in crate::action) fn serves_first(ctx: &Context) -> bool {
+    let is_down = ctx.find::<Source>().is_some_and(|it| !it.had_clients());
+    let has_later_turn = ctx.replicas == 1 || ctx.has_action("open-ports-in-rescue");
+    is_down && has_later_turn && ctx.platform.has_network() && ctx.has_action("write-store")
+}
+
+/// True if the trial is not due with that of the keys: a second member may be unable to join before
+/// `open-ports`.
+pub(in crate::action) fn is_put_off(ctx: &Context) -> bool {
+    serves_first(ctx) || ctx.replicas > 1 && ctx.has_action("open-ports")
 }

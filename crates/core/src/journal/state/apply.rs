@@ -139,10 +139,12 @@ impl State {
             } => {
                 self.max_outage_ms = max_outage_ms.or(self.max_outage_ms);
                 self.resumed_at = Some(time);
+                self.confirmed.values_mut().for_each(|it| *it = false);
                 self.resume(runbook.as_ref(), *cleanup, before);
             }
             Record::Confirmed { step, question, .. } => {
-                self.confirmed.insert((step.clone(), question.clone()));
+                self.confirmed
+                    .insert((step.clone(), question.clone()), true);
             }
             Record::Intent {
                 action,
@@ -410,7 +412,7 @@ impl State {
             }
         }
         self.drop_facts(|fact| steps.contains(&fact.from.0));
-        self.confirmed.retain(|(step, _)| !steps.contains(step));
+        self.confirmed.retain(|(step, _), _| !steps.contains(step));
         if let Some(outage) = self.outages.last_mut() {
             (outage.ended, outage.unseen) = (None, None);
         }

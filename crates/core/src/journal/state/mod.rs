@@ -5,7 +5,7 @@
 mod apply;
 mod outage;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -49,7 +49,8 @@ pub struct State {
     last_at: Option<Timestamp>,
     actions: BTreeMap<ActionKey, ActionState>,
     facts: BTreeMap<String, Vec<Fact>>,
-    confirmed: BTreeSet<(String, String)>,
+    /// The approved questions of the steps, and whether the last process has asked them.
+    confirmed: BTreeMap<(String, String), bool>,
     /// The rollback of a cluster that served starts a second one.
     outages: Vec<Outage>,
     spans: Vec<Span>,
@@ -339,7 +340,12 @@ impl State {
     /// True when the operator agreed to this question of the step. A rewind clears it.
     pub fn is_confirmed(&self, step: &str, question: &str) -> bool {
         self.confirmed
-            .contains(&(step.to_owned(), question.to_owned()))
+            .contains_key(&(step.to_owned(), question.to_owned()))
+    }
+
+    /// True when the operator agreed to this question in the last process of the run.
+    pub fn is_confirmed_in_last_process(&self, step: &str, question: &str) -> bool {
+        self.confirmed.get(&(step.to_owned(), question.to_owned())) == Some(&true)
     }
 
     /// When the last outage began. A rewind keeps it.
