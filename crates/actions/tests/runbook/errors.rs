@@ -71,9 +71,9 @@ fn ill_typed_runbooks_are_refused_with_their_position() {
         ("include-raft-tls: true", "include-raft-tsl: true"),
         ("back-up-volume]", "back-up-volumes]"),
         ("key: old", "key: oldest"),
-        ("name: migrate-raft", "name: [migrate-raft"),
-        ("name: migrate-raft\n", "name: migrate-raft\nname: again\n"),
-        ("name: migrate-raft", "name: Migrate_Raft"),
+        ("name: migrate", "name: [migrate"),
+        ("name: migrate", "name: again\nname: migrate"),
+        ("name: migrate-by-restore", "name: Migrate_Raft"),
         (
             "title: Resume the Jobs, test backups, and with --repo commit to Git",
             "title: ''",
@@ -83,9 +83,9 @@ fn ill_typed_runbooks_are_refused_with_their_position() {
             "    actions:\n      - resume-automation: {}\n",
             "    actions: []\n",
         ),
-        ("id: finish", "id: verify"),
-        ("id: finish", "id: Finish"),
-        ("id: finish", "id: cleanup"),
+        ("id: land", "id: verify"),
+        ("id: land", "id: Land"),
+        ("id: land", "id: cleanup"),
     ];
     let found: Vec<String> = cases
         .iter()
