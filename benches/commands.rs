@@ -26,9 +26,11 @@ const AWAIT_VOTES: [&str; 2] = ["await-voters", "rejoin-members"];
 const INTERVALS: &str =
     r#"autopilot_update_interval = "200ms" autopilot_reconcile_interval = "250ms""#;
 /// The largest share of the script's time, by row and number of entries.
-const GOALS: [(&str, usize, f64); 8] = [
+const GOALS: [(&str, usize, f64); 10] = [
     ("migrate-raft", 5000, 0.25),
     ("migrate-raft", 100_000, 0.25),
+    ("migrate-raft, child namespaces", 5000, 0.5),
+    ("migrate-raft, child namespaces", 100_000, 0.5),
     ("repair of a lost quorum", 100_000, 0.6),
     ("restore", 100_000, 0.6),
     ("scale", 100_000, 0.6),
@@ -206,7 +208,12 @@ impl Figures {
     fn add_recovery(&mut self, name: &str, ours: &Timed, [theirs, tuned]: [f64; 2]) {
         self.add(name, ours, theirs);
         let voted = ours.until_votes.expect("it waits for votes");
-        self.table.row("  until three vote", voted, theirs, None);
+        self.table.row(
+            "  until three vote",
+            voted,
+            theirs,
+            Some(Target::below(voted / theirs, 0.5, "x")),
+        );
         self.table
             .row("  script with our intervals", voted, tuned, None);
     }

@@ -1,8 +1,8 @@
 //! Measures the outage of each runbook on real servers, as a client that writes all the time sees it.
 //!
-//! `ENTRIES=5000,100000` names the sizes, `RUNS=20` repeats each run 20 times, and `RUNBOOKS` names
-//! others to compare with `operator-migrate`. From 100,000 entries on, that is only the default
-//! route. `BIG=1` adds 1,000,000 entries, which are compared with 100,000.
+//! `ENTRIES=5000,100000,250MB` names the sizes, where `MB` counts values of 1 MB. `RUNS=20` repeats each
+//! run 20 times, and `RUNBOOKS` names others to compare with `operator-migrate`. With large data, that
+//! is only the default route. `BIG=1` adds 1 GiB, and 1,000,000 entries, which are compared with 100,000.
 #![allow(
     missing_docs,
     clippy::expect_used,
@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use common::source::{CONSENT, Source, put};
+use common::source::{CONSENT, Source, put, start_with_large_values};
 use common::usage::read_peak;
 use common::{Table, Target, median};
 use serde_json::Value;
@@ -51,19 +51,24 @@ fn main() {
     let sizes = setting(
         "ENTRIES",
         if is_big {
-            "5000,100000,1000000"
+            "5000,100000,250MB,1074MB,1000000"
         } else {
-            "5000,100000"
+            "5000,100000,250MB"
         },
     );
     let mut of_100_000 = None;
     for entries in sizes.split(',') {
-        let source = Source::start(&common::bao(), &["--entries", entries]);
+        let source = match entries.strip_suffix("MB") {
+            Some(count) => {
+                start_with_large_values(&common::bao(), count.parse().expect("a number of MB"))
+            }
+            None => Source::start(&common::bao(), &["--entries", entries]),
+        };
         if let Some(smaller) = of_100_000.filter(|_| entries == "1000000") {
             print_growth(source.migrate(DEFAULT), smaller);
             continue;
         }
-        let is_small = entries.parse::<u32>().expect("ENTRIES are numbers") < 100_000;
+        let is_small = entries.parse().is_ok_and(|it: u32| it < 100_000);
         let books = setting("RUNBOOKS", if is_small { RUNBOOKS } else { DEFAULT });
         let books = books.split(',').chain([BASELINE]);
         let mut of: BTreeMap<&str, Vec<Outage>> = books.map(|book| (book, Vec::new())).collect();
@@ -80,6 +85,7 @@ fn main() {
             let limit = match (book, entries) {
                 (DEFAULT, "5000") => Some(0.15),
                 (DEFAULT, "100000") => Some(0.08),
+                (DEFAULT, "250MB") => Some(0.25),
                 _ => None,
             };
             let target = limit.map(|it| Target::below(gap(book) / gap(BASELINE), it, "x"));
@@ -142,8 +148,8 @@ fn print_details(book: &str, outages: &[Outage]) {
     );
     for it in outages {
         println!(
-            "  gap {:.2} s, outage {:.2} s, estimate {:.2} s, {} errors with two retries",
-            it.gap, it.seconds, it.estimate, it.errors
+            "  gap {:.2} s, outage {:.2} s, estimate {:.2} s, {} errors with two retries, {:.0} MiB",
+            it.gap, it.seconds, it.estimate, it.errors, it.peak_mib
         );
     }
     let mut parts = BTreeMap::<&str, Vec<f64>>::new();

@@ -54,6 +54,7 @@ steps:
     rollback: possible until `baoctl cleanup`; writes after the unseal need `--export`, or on a host `--keep-writes`
     actions:
       - await-voters: {}
+      - archive-sealed-data: {}
       - compare-configuration: {}
       - compare-entries: {}
 

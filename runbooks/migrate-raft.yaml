@@ -84,6 +84,7 @@ steps:
     manual: [check-clients]
     actions:
       - await-voters: {}
+      - archive-sealed-data: {}
       - compare-configuration: {}
       - compare-entries: {}
       - sync-clients: {}

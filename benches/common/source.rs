@@ -121,6 +121,18 @@ pub fn start_source(bao: &Path, entries: usize, flags: &[&str]) -> Source {
     source
 }
 
+/// Starts a source with this many values of 1 MB.
+pub fn start_with_large_values(bao: &Path, count: usize) -> Source {
+    let source = Source::start(bao, &["--entries=50"]);
+    let (address, token) = (source.address(0), source.token());
+    let body = json!({"value": "x".repeat(1_000_000)}).to_string();
+    for number in 0..count {
+        let answer = send(&address, &token, &format!("legacy/large/{number}"), &body);
+        assert!(answer.starts_with("HTTP/1.0 20"), "{answer}");
+    }
+    source
+}
+
 /// Returns the answer to a PUT with its head; empty if there is none.
 pub fn send(address: &str, token: &str, path: &str, body: &str) -> String {
     let (mut answer, length) = (String::new(), body.len());

@@ -33,8 +33,12 @@ pub(super) fn list_checksums(state: &State) -> Vec<(String, String)> {
             let sum = format!("SHA-256 {manifest}, {} entries", copy.entries);
             add("final.manifest, of the sealed data", sum);
         }
-        let sum = format!("SHA-256 {}", copy.sha256);
-        add("final.snap, made of that data for Raft", sum);
+        if let Some(sum) = copy.sha256 {
+            add(
+                "final.snap, made of that data for Raft",
+                format!("SHA-256 {sum}"),
+            );
+        }
     }
     if let Some(keys) = fact::<KeysFingerprint>(state) {
         add("fingerprint of the keys in this run", keys.fingerprint);

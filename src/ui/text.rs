@@ -50,7 +50,7 @@ pub(crate) fn format_estimate(estimate: OutageEstimate, was: f64, at_least: Opti
         format!("; the outage was {:.0} % {word}", off.abs())
     };
     let all = format_seconds(estimate.seconds);
-    format!("{all}, {server} of it for the server's starts, init, restore and elections{compared}")
+    format!("{all}, {server} of it for the server's own work{compared}")
 }
 
 /// Formats a duration in at most seven columns.
@@ -202,8 +202,8 @@ mod tests {
         assert_ends(10.0, 8.3, None, "; the outage was 17 % shorter");
         assert_ends(10.0, 12.0, None, "; the outage was 20 % longer");
         assert_ends(10.0, 10.04, None, "; the outage took just as long");
-        assert_ends(0.0, 0.0, None, "elections");
-        assert_ends(10.0, 7200.0, Some(9.0), "elections");
+        assert_ends(0.0, 0.0, None, "own work");
+        assert_ends(10.0, 7200.0, Some(9.0), "own work");
         assert_eq!(format_outage(8.3, None), "8.3 s");
         assert_eq!(
             format_outage(7200.0, Some(9.0)),

@@ -164,6 +164,7 @@ pub const EXCLUSIVE: &[Case] = cases![
     automation::full_automation_is_suspended_during_the_run,
     automation::full_backup_by_velero_is_awaited,
     faults::full_resume_after_apiserver_restarts,
+    faults::full_written_store_survives_apiserver_restarts,
     faults::full_rollback_with_a_dead_node,
     faults::full_run_finishes_after_a_minute_without_apiserver,
     faults::full_run_survives_a_stopped_kubelet,

@@ -9,16 +9,16 @@ use serde_json::json;
 
 use crate::cluster::{cluster, wait_for};
 use crate::figures::Figures;
-use crate::migration::{BY_RESTORE, RESUME, verify_run};
+use crate::migration::{BY_RESTORE, MIGRATE, RESUME, verify_run};
 use crate::operator::{CommandOutput, in_action, in_step};
 use crate::release::{PLAIN, Release};
 use crate::rollback::expect_rolled_back;
 
 /// Migrates during `fault`, and resumes as often as an operator would.
-fn migrate_during(release: &Release, fault: impl FnOnce() + Send) -> Figures {
+fn migrate_during(release: &Release, route: &[&str], fault: impl FnOnce() + Send) -> Figures {
     let output = std::thread::scope(|scope| {
         let fault = scope.spawn(fault);
-        let mut output = release.run_without_rollback(&BY_RESTORE);
+        let mut output = release.run_without_rollback(route);
         let (mut resumes, mut after_fault) = (0, 0);
         while output.code != 0 && after_fault < 2 && resumes < 20 {
             resumes += 1;
@@ -61,8 +61,19 @@ fn signal(release: &Release, name: &str) -> bool {
 /// Restarts the API server during backup, restore and comparison. That cuts every stream.
 pub fn full_resume_after_apiserver_restarts() -> Figures {
     let release = Release::install("apiserver", PLAIN);
-    migrate_during(&release, || {
+    migrate_during(&release, &BY_RESTORE, || {
         for kind in ["back-up", "restore", "compare-entries"] {
+            await_intent(&release, kind);
+            cluster().fault(&["apiserver", "restart"]);
+        }
+    })
+}
+
+/// The same on the default route: while the draft is sent, and while it is finished.
+pub fn full_written_store_survives_apiserver_restarts() -> Figures {
+    let release = Release::install("apiserver-store", PLAIN);
+    migrate_during(&release, &MIGRATE, || {
+        for kind in ["seal-source", "write-store", "archive-sealed-data"] {
             await_intent(&release, kind);
             cluster().fault(&["apiserver", "restart"]);
         }
@@ -74,10 +85,10 @@ pub fn full_run_finishes_after_a_minute_without_apiserver() -> Figures {
     let release = Release::install("no-apiserver", PLAIN);
     let output = std::thread::scope(|scope| {
         scope.spawn(|| {
-            await_intent(&release, "init");
+            await_intent(&release, "copy-sealed-data");
             cluster().fault(&["apiserver", "restart", "--away", "60"]);
         });
-        release.run(&release.with_consent(&BY_RESTORE))
+        release.run(&release.with_consent(&MIGRATE))
     });
     verify_run(&release, output)
 }
@@ -85,7 +96,7 @@ pub fn full_run_finishes_after_a_minute_without_apiserver() -> Figures {
 /// Deletes a follower's pod in the steps `join`, `unseal` and `restore`. The run is held until the pod has ended.
 pub fn full_pod_is_deleted_in_three_steps() -> Figures {
     let release = Release::install("deleted", PLAIN);
-    migrate_during(&release, || {
+    migrate_during(&release, &BY_RESTORE, || {
         for kind in ["join", "await-voters", "restore"] {
             await_intent(&release, kind);
             let pod = release.member(2);
@@ -109,7 +120,7 @@ pub fn full_pod_is_deleted_in_three_steps() -> Figures {
 /// request.
 pub fn full_run_survives_a_stopped_kubelet() -> Figures {
     let release = Release::install("kubelet", PLAIN);
-    migrate_during(&release, || {
+    migrate_during(&release, &BY_RESTORE, || {
         await_intent(&release, "restore");
         let node = release.kubectl(&[
             "get",

@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use crate::cluster::{cluster, expect_success};
 use crate::figures::Figures;
+use crate::migration::BY_RESTORE;
 use crate::release::{Kind, PLAIN, Release};
 use crate::repair::lose_followers;
 use crate::restore_snapshot::{empty, lose};
@@ -52,6 +53,8 @@ pub fn full_each_command_is_timed() -> Figures {
 
     observe("check, on file storage", &["check"], status);
     time("migrate-raft", &["migrate-raft"], moved);
+    time("rollback", &["rollback", "--lose-writes"], None);
+    time("migrate-by-restore", &BY_RESTORE, moved);
     time("rollback", &["rollback", "--lose-writes"], None);
     let single = ["migrate-raft", "--voters=1"];
     time("migrate-raft, one voter", &single, None);

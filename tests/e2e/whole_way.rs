@@ -32,7 +32,7 @@ fn migrate(release: &Release) -> Option<f64> {
     let status = release.run(&["status"]).expect(0).text;
     assert!(status.contains("finished"), "{status}");
     let report = release.run(&["report"]).expect(0).text;
-    assert!(report.contains("migrate-raft"), "{report}");
+    assert!(report.contains("write-store"), "{report}");
     outage
 }
 

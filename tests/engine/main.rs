@@ -38,6 +38,7 @@ mod scenario;
 mod schedule;
 mod scripted;
 mod serving_case;
+mod staged;
 mod upgrade;
 
 use baoctl_testkit::behaviour;

@@ -9,7 +9,7 @@ use crate::scenario::{ONE, Scenario};
 use crate::scripted::{Faults, Lab, NEW_SECRET, data_dir, in_virtual_time, native};
 
 fn lab() -> Lab {
-    Scenario::of("migrate-by-restore", ONE).replaced().lab()
+    Scenario::of("migrate-raft", ONE).replaced().lab()
 }
 
 async fn run_process(lab: &Lab) -> String {
@@ -29,7 +29,7 @@ fn sealed_cluster_is_saved_without_an_outage() {
         let saved = data_dir::unpack(&lab.saved_cluster()).unwrap();
         assert!(saved.contains_key(NEW_SECRET));
         assert_eq!(lab.state().outage_started_at(), None);
-        assert!(lab.world().is_served());
+        assert!(lab.world().is_active("openbao-0"));
     });
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::next_morning::has_unseal_key;
 use crate::rollback::is_rolled_back;
-use crate::scenario::{ONE, RESTORING, Scenario, run_to_end};
+use crate::scenario::{ONE, RESTORING, ROUTES, Scenario, run_to_end};
 use crate::scripted::{Fault, Faults, KeySet, Lab, Mishap, ProcessEnd, data_dir, in_virtual_time};
 use baoctl_core::journal::Record;
 use baoctl_core::model::StorageKind;
@@ -64,30 +64,35 @@ fn resume_after_rewind_refuses_cluster_that_run_did_not_initialise() {
 
 #[test]
 fn source_restarted_after_seal_is_not_copied() {
-    let scenario = Scenario::of("migrate-by-restore", ONE);
-    let (lab, output) = change_while_stopped(scenario, "started: write-migration-lock", |lab| {
-        lab.world().stop("openbao-0");
-        lab.world().start("openbao-0").unwrap();
-    });
-    assert!(
-        output.contains("was restarted after it was sealed"),
-        "{output}"
-    );
-    assert!(!lab.journal_path().with_file_name("final.snap").exists());
+    for runbook in ROUTES {
+        let scenario = Scenario::of(runbook, ONE);
+        let (lab, output) =
+            change_while_stopped(scenario, "started: write-migration-lock", |lab| {
+                lab.world().stop("openbao-0");
+                lab.world().start("openbao-0").unwrap();
+            });
+        assert!(
+            output.contains("was restarted after it was sealed"),
+            "{output}"
+        );
+        assert!(!lab.path("run/final.manifest").exists());
+    }
 }
 
 #[test]
 fn source_written_after_copy_is_not_replaced() {
-    let scenario = Scenario::of("migrate-by-restore", ONE);
-    let (lab, output) = change_while_stopped(scenario, "started: switch-to-raft", |lab| {
-        let data = lab.world().data.clone();
-        std::fs::write(data.join("logical/_late"), r#"{"Value":"eA=="}"#).unwrap();
-    });
-    assert!(output.contains("changed after it was copied"), "{output}");
-    assert_eq!(
-        lab.world().server("openbao-0").unwrap().storage,
-        StorageKind::File
-    );
+    for runbook in ROUTES {
+        let scenario = Scenario::of(runbook, ONE);
+        let (lab, output) = change_while_stopped(scenario, "started: switch-to-raft", |lab| {
+            let data = lab.world().data.clone();
+            std::fs::write(data.join("logical/_late"), r#"{"Value":"eA=="}"#).unwrap();
+        });
+        assert!(output.contains("changed after it was copied"), "{output}");
+        assert_eq!(
+            lab.world().server("openbao-0").unwrap().storage,
+            StorageKind::File
+        );
+    }
 }
 
 /// An incomplete migration is never read: the next process removes it and starts again.
@@ -250,137 +255,149 @@ fn missing_migrated_store_is_detected() {
 /// The trial restore says nothing about keys and data that have changed since.
 #[test]
 fn keyring_changed_since_trial_restore_stops_run() {
-    let scenario = Scenario::of("migrate-by-restore", ONE);
-    let (lab, output) = change_while_stopped(scenario, "started: copy-sealed-data", |lab| {
-        let mut world = lab.world();
-        world.key_sets.push(KeySet::new("other", 1, 1));
-        data_dir::put(&world.data, "core/keyring", br#"{"Value":"b3RoZXI="}"#);
-    });
-    assert!(
-        output.contains("the trial restore of the sealed copy failed"),
-        "{output}"
-    );
-    let restores = lab.world().restores.len();
-    assert_eq!(restores, 2, "those of the trial restores");
+    for runbook in ROUTES {
+        let scenario = Scenario::of(runbook, ONE);
+        let (lab, output) = change_while_stopped(scenario, "started: copy-sealed-data", |lab| {
+            let mut world = lab.world();
+            world.key_sets.push(KeySet::new("other", 1, 1));
+            data_dir::put(&world.data, "core/keyring", br#"{"Value":"b3RoZXI="}"#);
+        });
+        assert!(
+            output.contains("the trial restore of the sealed copy failed"),
+            "{output}"
+        );
+        let restores = lab.world().restores.len();
+        assert_eq!(restores, 2, "those of the trial restores");
+    }
 }
 
 /// The mounts are read right before the seal. The journal has them whenever the program dies after
 /// it.
 #[test]
 fn mount_added_after_preflight_is_no_difference() {
-    let scenario = Scenario::of("migrate-by-restore", ONE);
-    let at = |faults: &Faults, point: &str| {
-        let points = faults.points();
-        points.iter().position(|it| it.ends_with(point)).unwrap()
-    };
-    let checked = at(&scenario.undisturbed(), "started: stash-unseal-key");
-    // Crashes after the checks, adds a mount, and runs the next process.
-    let next = async |lab: &Lab, faults: Arc<Faults>| {
-        lab.process(&Arc::new(Faults::at(checked, Fault::Crash)))
-            .await;
-        lab.world().more_mounts.push("approle");
-        lab.process(&faults).await
-    };
-    let course = Arc::new(Faults::none());
-    assert!(in_virtual_time(next(&scenario.lab(), course.clone())).is_finished());
-    for point in ["before openbao-0: seal", "after openbao-0: seal"] {
-        let lab = scenario.lab();
-        in_virtual_time(async {
-            let crash = Faults::at(at(&course, point), Fault::Crash);
-            assert!(matches!(
-                next(&lab, Arc::new(crash)).await,
-                ProcessEnd::Killed
-            ));
-            run_to_end(&lab, 1).await.unwrap();
-        });
-        let tables = lab.state().fact("configuration").unwrap().clone();
-        assert!(tables["mounts"].get("approle/").is_some(), "{tables}");
+    for runbook in ROUTES {
+        let scenario = Scenario::of(runbook, ONE);
+        let at = |faults: &Faults, point: &str| {
+            let points = faults.points();
+            points.iter().position(|it| it.ends_with(point)).unwrap()
+        };
+        let checked = at(&scenario.undisturbed(), "started: stash-unseal-key");
+        // Crashes after the checks, adds a mount, and runs the next process.
+        let next = async |lab: &Lab, faults: Arc<Faults>| {
+            lab.process(&Arc::new(Faults::at(checked, Fault::Crash)))
+                .await;
+            lab.world().more_mounts.push("approle");
+            lab.process(&faults).await
+        };
+        let course = Arc::new(Faults::none());
+        assert!(in_virtual_time(next(&scenario.lab(), course.clone())).is_finished());
+        for point in ["before openbao-0: seal", "after openbao-0: seal"] {
+            let lab = scenario.lab();
+            in_virtual_time(async {
+                let crash = Faults::at(at(&course, point), Fault::Crash);
+                assert!(matches!(
+                    next(&lab, Arc::new(crash)).await,
+                    ProcessEnd::Killed
+                ));
+                run_to_end(&lab, 1).await.unwrap();
+            });
+            let tables = lab.state().fact("configuration").unwrap().clone();
+            assert!(tables["mounts"].get("approle/").is_some(), "{tables}");
+        }
     }
 }
 
 #[test]
 fn standby_that_cannot_be_read_fails_the_comparison() {
-    let lab = Scenario::of("migrate-by-restore", ONE).lab();
-    lab.world().standbys_redirect = true;
-    in_virtual_time(async {
-        let error = run_to_end(&lab, 1).await.unwrap_err();
-        assert!(error.contains("gives no snapshot"), "{error}");
-    });
+    for runbook in ROUTES {
+        let lab = Scenario::of(runbook, ONE).lab();
+        lab.world().standbys_redirect = true;
+        in_virtual_time(async {
+            let error = run_to_end(&lab, 1).await.unwrap_err();
+            assert!(error.contains("gives no snapshot"), "{error}");
+        });
+    }
 }
 
 /// The run keeps a copy of the tested keys. Their file may be gone or changed.
 #[test]
 fn resume_works_without_original_keys_file() {
-    let scenario = Scenario::of("migrate-by-restore", ONE);
-    let points = scenario.undisturbed().points();
-    let at = points
-        .iter()
-        .position(|it| it.ends_with("started: write-migration-lock"));
-    let keys = |share: &str, token: &str| {
-        serde_json::json!({ "unseal_keys_b64": [share], "root_token": token }).to_string()
-    };
-    for change in ["gone", "swapped", "a pipe"] {
-        let mut lab = scenario.lab();
-        let path = lab.journal_path().with_file_name("keys.json");
-        std::fs::write(&path, keys("b2xkeHh4eHh4eHg=", "old-token")).unwrap();
-        lab.keys_file = Some(path.clone());
-        in_virtual_time(async {
-            lab.process(&Arc::new(Faults::at(at.unwrap(), Fault::Crash)))
-                .await;
-            std::fs::remove_file(&path).unwrap();
-            match change {
-                "swapped" => std::fs::write(&path, keys("other", "other")).unwrap(),
-                "a pipe" => {
-                    let made = std::process::Command::new("mkfifo").arg(&path).status();
-                    assert!(made.unwrap().success());
+    for runbook in ROUTES {
+        let scenario = Scenario::of(runbook, ONE);
+        let points = scenario.undisturbed().points();
+        let at = points
+            .iter()
+            .position(|it| it.ends_with("started: write-migration-lock"));
+        let keys = |share: &str, token: &str| {
+            serde_json::json!({ "unseal_keys_b64": [share], "root_token": token }).to_string()
+        };
+        for change in ["gone", "swapped", "a pipe"] {
+            let mut lab = scenario.lab();
+            let path = lab.journal_path().with_file_name("keys.json");
+            std::fs::write(&path, keys("b2xkeHh4eHh4eHg=", "old-token")).unwrap();
+            lab.keys_file = Some(path.clone());
+            in_virtual_time(async {
+                lab.process(&Arc::new(Faults::at(at.unwrap(), Fault::Crash)))
+                    .await;
+                std::fs::remove_file(&path).unwrap();
+                match change {
+                    "swapped" => std::fs::write(&path, keys("other", "other")).unwrap(),
+                    "a pipe" => {
+                        let made = std::process::Command::new("mkfifo").arg(&path).status();
+                        assert!(made.unwrap().success());
+                    }
+                    _ => {}
                 }
-                _ => {}
-            }
-            run_to_end(&lab, 1).await.unwrap();
-        });
+                run_to_end(&lab, 1).await.unwrap();
+            });
+        }
     }
 }
 
 #[test]
 fn program_that_unseals_the_source_is_named_as_the_cause() {
-    let lab = Scenario::of("migrate-by-restore", ONE).lab();
-    in_virtual_time(async {
-        lab.world().has_unsealer = true;
-        let faults = Arc::new(Faults::none());
-        let output = lab.process(&faults).await.message();
-        assert!(output.contains("stop that, then resume"), "{output}");
-        lab.world().has_unsealer = false;
-        run_to_end(&lab, 1).await.unwrap();
-    });
+    for runbook in ROUTES {
+        let lab = Scenario::of(runbook, ONE).lab();
+        in_virtual_time(async {
+            lab.world().has_unsealer = true;
+            let faults = Arc::new(Faults::none());
+            let output = lab.process(&faults).await.message();
+            assert!(output.contains("stop that, then resume"), "{output}");
+            lab.world().has_unsealer = false;
+            run_to_end(&lab, 1).await.unwrap();
+        });
+    }
 }
 
 /// A refused seal does not count, whatever happens to the source afterwards.
 #[test]
 fn source_sealed_by_others_after_refused_seal_is_left_alone() {
-    for stopped in [false, true] {
-        let lab = Scenario::of("migrate-by-restore", ONE).lab();
-        in_virtual_time(async {
-            let faults = Arc::new(Faults::none());
-            lab.world().refuses_seals = true;
-            let output = lab.process(&faults).await.message();
-            assert!(output.contains("permission denied"), "{output}");
-            if stopped {
-                lab.world().stop("openbao-0");
-            } else {
-                lab.world().server_mut("openbao-0").unwrap().open = None;
-            }
-            let output = lab.process(&faults).await.message();
-            let words = ["is down: start and unseal it", "and not by this run"];
-            assert!(output.contains(words[usize::from(!stopped)]), "{output}");
-            assert!(lab.state().outage_started_at().is_none());
+    for runbook in ROUTES {
+        for stopped in [false, true] {
+            let lab = Scenario::of(runbook, ONE).lab();
+            in_virtual_time(async {
+                let faults = Arc::new(Faults::none());
+                lab.world().refuses_seals = true;
+                let output = lab.process(&faults).await.message();
+                assert!(output.contains("permission denied"), "{output}");
+                if stopped {
+                    lab.world().stop("openbao-0");
+                } else {
+                    lab.world().server_mut("openbao-0").unwrap().open = None;
+                }
+                let output = lab.process(&faults).await.message();
+                let words = ["is down: start and unseal it", "and not by this run"];
+                assert!(output.contains(words[usize::from(!stopped)]), "{output}");
+                assert!(lab.state().outage_started_at().is_none());
 
-            lab.world().refuses_seals = false;
-            if stopped {
-                lab.world().start("openbao-0").unwrap();
-            }
-            lab.world().unseal("openbao-0", "b2xkeHh4eHh4eHg=").unwrap();
-            run_to_end(&lab, 1).await.unwrap();
-        });
+                lab.world().refuses_seals = false;
+                if stopped {
+                    lab.world().start("openbao-0").unwrap();
+                }
+                lab.world().unseal("openbao-0", "b2xkeHh4eHh4eHg=").unwrap();
+                run_to_end(&lab, 1).await.unwrap();
+            });
+        }
     }
 }
 
@@ -388,59 +405,63 @@ fn source_sealed_by_others_after_refused_seal_is_left_alone() {
 /// other missing entry is an error.
 #[test]
 fn client_writes_before_comparison_are_no_difference() {
-    let mounted = "logical/11111111-2222-3333-4444-555555555555";
-    let (written, deleted) = ("1 written and 0 deleted", "0 written and 1 deleted");
-    for (key, words) in [
-        (format!("{mounted}/metadata/one"), written),
-        (format!("{mounted}/metadata/new"), written),
-        ("core/seal-config".to_owned(), "differ for no known reason"),
-        (format!("-{mounted}/metadata/one"), deleted),
-        ("-core/seal-config".to_owned(), "lacks 1 entries"),
-    ] {
-        let scenario = Scenario::of("migrate-by-restore", ONE);
-        let points = scenario.undisturbed().points();
-        let at = points
-            .iter()
-            .position(|it| it.ends_with("step started: verify"));
-        let lab = scenario.lab();
-        in_virtual_time(async {
-            lab.process(&Arc::new(Faults::at(at.unwrap(), Fault::Crash)))
-                .await;
-            lab.world().more_mounts.push("approle");
-            for member in lab.world().members.values_mut() {
-                let entries = Arc::make_mut(&mut member.raft.as_mut().unwrap().entries);
-                match key.strip_prefix('-') {
-                    Some(key) => drop(entries.remove(key)),
-                    None => drop(entries.insert(key.clone(), b"old written since".to_vec())),
+    for runbook in ROUTES {
+        let mounted = "logical/11111111-2222-3333-4444-555555555555";
+        let (written, deleted) = ("1 written and 0 deleted", "0 written and 1 deleted");
+        for (key, words) in [
+            (format!("{mounted}/metadata/one"), written),
+            (format!("{mounted}/metadata/new"), written),
+            ("core/seal-config".to_owned(), "differ for no known reason"),
+            (format!("-{mounted}/metadata/one"), deleted),
+            ("-core/seal-config".to_owned(), "lacks 1 entries"),
+        ] {
+            let scenario = Scenario::of(runbook, ONE);
+            let points = scenario.undisturbed().points();
+            let at = points
+                .iter()
+                .position(|it| it.ends_with("step started: verify"));
+            let lab = scenario.lab();
+            in_virtual_time(async {
+                lab.process(&Arc::new(Faults::at(at.unwrap(), Fault::Crash)))
+                    .await;
+                lab.world().more_mounts.push("approle");
+                for member in lab.world().members.values_mut() {
+                    let entries = Arc::make_mut(&mut member.raft.as_mut().unwrap().entries);
+                    match key.strip_prefix('-') {
+                        Some(key) => drop(entries.remove(key)),
+                        None => drop(entries.insert(key.clone(), b"old written since".to_vec())),
+                    }
                 }
-            }
-            let output = lab.process(&Arc::new(Faults::none())).await.message();
-            let told = lab.records().into_iter().any(|record| {
+                let output = lab.process(&Arc::new(Faults::none())).await.message();
+                let told = lab.records().into_iter().any(|record| {
                 matches!(record, Record::Result { summary, .. } if summary.text.contains(words))
             });
-            let as_wanted = output.contains(words) || output.contains("Finished") && told;
-            assert!(as_wanted, "{key}: {output}");
-        });
+                let as_wanted = output.contains(words) || output.contains("Finished") && told;
+                assert!(as_wanted, "{key}: {output}");
+            });
+        }
     }
 }
 
 /// A token that expires too soon is detected while the source still serves.
 #[test]
 fn expiring_token_prevents_seal() {
-    let scenario = Scenario::of("migrate-by-restore", ONE);
-    let (lab, output) = change_while_stopped(scenario, "started: seal-source", |lab| {
-        lab.world().token_left = Duration::from_mins(20);
-    });
-    assert!(output.contains("expires in 20 minutes"), "{output}");
-    assert!(output.contains("nothing was sealed"), "{output}");
-    assert!(lab.state().outage_started_at().is_none());
-    let source = lab.world().server("openbao-0").unwrap().open.clone();
-    assert_eq!(source.as_deref(), Some("old"));
-    assert!(has_unseal_key(&lab));
-    lab.world().token_left = Duration::from_hours(2);
-    in_virtual_time(async {
-        run_to_end(&lab, 1).await.unwrap();
-    });
+    for runbook in ROUTES {
+        let scenario = Scenario::of(runbook, ONE);
+        let (lab, output) = change_while_stopped(scenario, "started: seal-source", |lab| {
+            lab.world().token_left = Duration::from_mins(20);
+        });
+        assert!(output.contains("expires in 20 minutes"), "{output}");
+        assert!(output.contains("nothing was sealed"), "{output}");
+        assert!(lab.state().outage_started_at().is_none());
+        let source = lab.world().server("openbao-0").unwrap().open.clone();
+        assert_eq!(source.as_deref(), Some("old"));
+        assert!(has_unseal_key(&lab));
+        lab.world().token_left = Duration::from_hours(2);
+        in_virtual_time(async {
+            run_to_end(&lab, 1).await.unwrap();
+        });
+    }
 }
 
 /// Makes the first member serve the cluster of this key set, as another person could.

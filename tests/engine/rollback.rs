@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::scenario::Scenario;
+use crate::scenario::{ROUTES, Scenario};
 use crate::scripted::{
     Fault, Faults, Lab, ProcessEnd, Server, Shares, in_virtual_time, run_schedules,
 };
@@ -51,7 +51,9 @@ fn rollback_completes_after_crash_at_any_point() {
         ("migrate-by-restore", "record-keys"),
         ("migrate-by-restore", "apply"),
         ("migrate-by-restore", "unseal"),
+        ("migrate-raft", "apply"),
         ("migrate-raft", "init"),
+        ("migrate-by-restore", "init"),
         ("migrate-by-restore", "restore"),
         ("migrate-by-restore", "land"),
         ("migrate-raft", "restore"),
@@ -69,7 +71,7 @@ fn rollback_completes_after_crash_at_any_point() {
         in_virtual_time(async {
             let mut lab = after_in(scenario, step).await;
             let served = matches!(step, "restore" | "join" | "land");
-            if served || step == "init" {
+            if served || step == "init" && scenario.runbook != "migrate-by-restore" {
                 let output = run_process(&lab).await.message();
                 assert!(output.contains("would lose what clients wrote"), "{output}");
                 assert!(!lab.state().is_rolling_back());
@@ -162,48 +164,46 @@ fn rollback_moves_migrated_store_aside_while_source_still_ends() {
 /// rollback keeps these writes.
 #[test]
 fn rollback_keeps_writes_to_source_unsealed_by_others() {
-    for point in [
-        "started: write-migration-lock",
-        "started: copy-sealed-data",
-        "started: switch-to-raft",
-        "started: replace-source",
-    ] {
-        for sealed_again in [false, true] {
-            in_virtual_time(async {
-                let faults = Arc::new(Faults::none());
-                assert!(
-                    Lab::new("migrate-by-restore", ONE)
-                        .process(&faults)
-                        .await
-                        .is_finished()
-                );
-                let points = faults.points();
-                let at = points.iter().position(|it| it.ends_with(point)).unwrap();
-                let mut lab = Lab::new("migrate-by-restore", ONE);
-                lab.process(&Arc::new(Faults::at(at, Fault::Crash))).await;
-                {
-                    let mut world = lab.world();
-                    world.tick();
-                    world.unseal("openbao-0", "b2xkeHh4eHh4eHg=").unwrap();
-                    world.write_to_source("logical/late");
-                    if sealed_again {
-                        world.server_mut("openbao-0").unwrap().open = None;
+    for runbook in ROUTES {
+        for point in [
+            "started: write-migration-lock",
+            "started: copy-sealed-data",
+            "started: switch-to-raft",
+            "started: replace-source",
+        ] {
+            for sealed_again in [false, true] {
+                in_virtual_time(async {
+                    let faults = Arc::new(Faults::none());
+                    assert!(Lab::new(runbook, ONE).process(&faults).await.is_finished());
+                    let points = faults.points();
+                    let at = points.iter().position(|it| it.ends_with(point)).unwrap();
+                    let mut lab = Lab::new(runbook, ONE);
+                    lab.process(&Arc::new(Faults::at(at, Fault::Crash))).await;
+                    {
+                        let mut world = lab.world();
+                        world.tick();
+                        world.unseal("openbao-0", "b2xkeHh4eHh4eHg=").unwrap();
+                        world.write_to_source("logical/late");
+                        if sealed_again {
+                            world.server_mut("openbao-0").unwrap().open = None;
+                        }
                     }
-                }
-                let output = run_process(&lab).await.message();
-                if point != "started: write-migration-lock" && point != "started: copy-sealed-data"
-                    || !sealed_again
-                {
-                    assert!(
-                        output.contains("Nothing is lost: `baoctl rollback`"),
-                        "{point}: {output}"
-                    );
-                    lab.rollback = Some(RollbackOptions::default());
-                    let ended = run_process(&lab).await;
-                    assert!(is_rolled_back(&ended), "{point}: {}", ended.message());
-                    lab.check_rolled_back();
-                }
-            });
+                    let output = run_process(&lab).await.message();
+                    if point != "started: write-migration-lock"
+                        && point != "started: copy-sealed-data"
+                        || !sealed_again
+                    {
+                        assert!(
+                            output.contains("Nothing is lost: `baoctl rollback`"),
+                            "{point}: {output}"
+                        );
+                        lab.rollback = Some(RollbackOptions::default());
+                        let ended = run_process(&lab).await;
+                        assert!(is_rolled_back(&ended), "{point}: {}", ended.message());
+                        lab.check_rolled_back();
+                    }
+                });
+            }
         }
     }
 }
@@ -368,21 +368,23 @@ fn rollback_needs_no_volume_but_that_of_source() {
 /// Without intact old data the new cluster is not removed.
 #[test]
 fn rollback_refuses_changed_data_directory() {
-    in_virtual_time(async {
-        let mut lab = after("migrate-by-restore", "verify").await;
-        let stray = lab.path("data/logical/_late");
-        std::fs::write(&stray, r#"{"Value":""}"#).unwrap();
-        lab.rollback = Some(LOSE);
-        let output = run_process(&lab).await.message();
-        assert!(
-            output.contains("there is no old data to return to"),
-            "{output}"
-        );
-        assert!(!lab.state().is_rolling_back());
-        std::fs::remove_file(stray).unwrap();
-        assert!(is_rolled_back(&run_process(&lab).await));
-        lab.check_rolled_back();
-    });
+    for runbook in ROUTES {
+        in_virtual_time(async {
+            let mut lab = after(runbook, "verify").await;
+            let stray = lab.path("data/logical/_late");
+            std::fs::write(&stray, r#"{"Value":""}"#).unwrap();
+            lab.rollback = Some(LOSE);
+            let output = run_process(&lab).await.message();
+            assert!(
+                output.contains("there is no old data to return to"),
+                "{output}"
+            );
+            assert!(!lab.state().is_rolling_back());
+            std::fs::remove_file(stray).unwrap();
+            assert!(is_rolled_back(&run_process(&lab).await));
+            lab.check_rolled_back();
+        });
+    }
 }
 
 /// A killed process unsealed the source without a record.

@@ -14,6 +14,8 @@ pub const RUNBOOKS: [&str; 4] = [
 pub const RESTORING: [Scenario; 2] = [BY_RESTORE, BY_RESTORE.single()];
 const BY_RESTORE: Scenario = Scenario::of("migrate-by-restore", ONE);
 pub const ONE: Shares = (1, 1);
+/// The default, and the one with a temporary cluster.
+pub const ROUTES: [&str; 2] = ["migrate-raft", "migrate-by-restore"];
 pub const THREE_OF_FIVE: Shares = (3, 5);
 
 /// A runbook with the state of the cluster that it runs in.

@@ -2,12 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::Cursor;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use baoctl_bao::Node;
+use baoctl_core::files::PrivateFile;
 use baoctl_core::model::SilentMeter;
+use baoctl_storage::data_dir::{append_file, encode};
+use baoctl_storage::key::key_to_path;
+use baoctl_storage::staged::StagedCopy;
 use baoctl_storage::{
     ConvertOptions, DataSource, ReadOptions, SnapshotReader, SourceState, StoreVoter,
 };
@@ -37,31 +40,59 @@ fn passes_check_of_bbolt(store: &Path) -> bool {
     status.expect("`make etcd` gets it").status.success()
 }
 
-fn write_store(entries: &Entries, directory: &Path) -> std::path::PathBuf {
-    let mut tar = tar::Builder::new(Vec::new());
+fn write_archive(entries: &Entries, to: &Path) {
+    let mut tar = tar::Builder::new(PrivateFile::create(to).unwrap());
     for (key, value) in entries {
-        let (mut header, file) = (
-            tar::Header::new_gnu(),
-            baoctl_storage::data_dir::encode(value),
-        );
-        header.set_size(file.len() as u64);
-        tar.append_data(
-            &mut header,
-            baoctl_storage::key::key_to_path(key).unwrap(),
-            &*file,
-        )
-        .unwrap();
+        append_file(&mut tar, key_to_path(key).unwrap().as_ref(), &encode(value)).unwrap();
     }
-    let (snapshot, store) = (directory.join("in.snap"), directory.join("vault.db"));
-    let source = DataSource::Tar(Box::new(Cursor::new(tar.into_inner().unwrap())));
+    tar.into_inner().unwrap().publish().unwrap();
+}
+
+/// Writes a store of the entries: at once, or from a draft of the earlier ones.
+fn write_store(entries: &Entries, earlier: Option<&Entries>, directory: &Path) -> PathBuf {
+    let [tar, snapshot, values, store] =
+        ["tar", "snap", "values", "vault.db"].map(|it| directory.join(it));
+    write_archive(entries, &tar);
+    let source = || DataSource::Tar(Box::new(fs::File::open(&tar).unwrap()));
     let options = ConvertOptions::new(ReadOptions::new(SourceState::Sealed), directory);
-    baoctl_storage::convert_data(source, &snapshot, &options, &SilentMeter).unwrap();
     let voter = StoreVoter {
         id: "one".to_owned(),
         address: "https://one:8201".to_owned(),
     };
-    baoctl_storage::write_edited_store(&snapshot, &[].into(), &[voter], &store).unwrap();
+    let Some(earlier) = earlier else {
+        baoctl_storage::convert_data(source(), &snapshot, &options, &SilentMeter).unwrap();
+        baoctl_storage::write_edited_store(&snapshot, &[].into(), &[voter], &store).unwrap();
+        return store;
+    };
+    let staged = StagedCopy::at(|name| directory.join(name));
+    write_archive(earlier, &staged.archive);
+    staged.write_draft(&options, &SilentMeter).unwrap();
+    let (manifest, _) =
+        baoctl_storage::create_manifest(source(), &options.data, &SilentMeter).unwrap();
+    let changes = staged.find_changes(&manifest).unwrap().unwrap();
+    let (paths, mut needed) = (changes.list_paths().unwrap(), entries.clone());
+    needed.retain(|key, _| paths.contains(&key_to_path(key).unwrap()));
+    write_archive(&needed, &staged.changes);
+    staged
+        .convert_changes(&changes, options, &values, &SilentMeter)
+        .unwrap();
+    staged
+        .finish_store(&values, &[].into(), voter, &store)
+        .unwrap();
     store
+}
+
+/// Expects a store that bbolt accepts, and that has these entries.
+fn check_store(store: &Path, entries: &Entries, shape: &str) {
+    assert!(passes_check_of_bbolt(store), "{shape}");
+    let (back, mut found) = (store.with_file_name("out.snap"), Entries::new());
+    let saved = baoctl_storage::save_store(store, &back).unwrap().unwrap();
+    assert_eq!(saved.members, ["one"]);
+    let mut reader = SnapshotReader::open(&back).unwrap();
+    while let Some((key, value)) = reader.next_entry().unwrap() {
+        found.insert(key.to_owned(), value.to_owned());
+    }
+    assert!(found == *entries, "{shape}");
 }
 
 #[test]
@@ -85,24 +116,42 @@ fn written_store_of_any_shape_passes_the_check_of_bbolt_and_has_its_entries() {
         let mut entries: Entries = (0..count).map(entry).collect();
         entries.extend(["core/keyring", "core/seal-config"].map(|it| (it.to_owned(), vec![1])));
         let directory = tempfile::tempdir().unwrap();
-        let store = write_store(&entries, directory.path());
-        assert!(passes_check_of_bbolt(&store), "{count} of {size}");
+        let shape = format!("{count} of {size}");
+        check_store(
+            &write_store(&entries, None, directory.path()),
+            &entries,
+            &shape,
+        );
 
-        let (back, mut found) = (directory.path().join("out.snap"), Entries::new());
-        let saved = baoctl_storage::save_store(&store, &back).unwrap().unwrap();
-        assert_eq!(saved.members, ["one"]);
-        let mut reader = SnapshotReader::open(&back).unwrap();
-        while let Some((key, value)) = reader.next_entry().unwrap() {
-            found.insert(key.to_owned(), value.to_owned());
-        }
-        assert!(found == entries, "{count} of {size}");
+        // Since the draft, entries were added, changed and removed.
+        let mut earlier: Entries = (0..count + 9)
+            .filter(|it| it % 13 != 1)
+            .map(entry)
+            .collect();
+        earlier.values_mut().step_by(29).for_each(|it| it.push(0));
+        let store = write_store(&entries, Some(&earlier), directory.path());
+        check_store(&store, &entries, &shape);
 
-        // The check can fail: the list of free pages now names one that is in use.
+        // The check can fail: the list of free pages now leaves them out.
         let mut bytes = fs::read(&store).unwrap();
-        (bytes[2 * 4096 + 10], bytes[2 * 4096 + 16]) = (1, 3);
+        let free_list = usize::from(u16::from_le_bytes([bytes[48], bytes[49]]));
+        bytes[free_list * 4096 + 10..][..2].fill(0);
         fs::write(&store, bytes).unwrap();
-        assert!(!passes_check_of_bbolt(&store));
+        assert!(!passes_check_of_bbolt(&store), "{shape}");
     }
+}
+
+/// More free pages than the header of their list can count.
+#[test]
+fn full_store_whose_draft_was_almost_all_removed_passes_the_check_of_bbolt() {
+    let entries = Entries::from([("core/keyring".to_owned(), vec![1])]);
+    let large = |it: usize| (format!("logical/{it}"), vec![1; 1 << 20]);
+    let (earlier, directory) = ((0..260).map(large).collect(), tempfile::tempdir().unwrap());
+    check_store(
+        &write_store(&entries, Some(&earlier), directory.path()),
+        &entries,
+        "260 MiB",
+    );
 }
 
 /// Trap 82: the server would replay the log of the abandoned attempt.

@@ -80,7 +80,7 @@ fn unknown_step_is_an_error_that_lists_the_steps_and_creates_nothing() {
     let stderr = stderr(&output);
     assert_eq!(output.status.code(), Some(2), "{stderr}");
     assert!(
-        stderr.contains("`migrate-raft` has no step `recordkeys`; its steps are snapshot, "),
+        stderr.contains("`migrate-raft` has no step `recordkeys`; its steps are snapshot, record-keys, apply, init, join, unseal, restore, verify, land"),
         "{stderr}"
     );
     assert!(

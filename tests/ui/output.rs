@@ -270,7 +270,7 @@ fn log_has_a_time_and_a_topic_in_each_line() {
     12:00:00 outage: convert           0.8 s   2 %
     12:00:00 outage: start raft       18.0 s  42 %
     12:00:00 outage: restore          11.9 s  28 %
-    12:00:00 estimate: 40.0 s, 31.5 s of it for the server's starts, init, restore and elections; the outage was 8 % longer
+    12:00:00 estimate: 40.0 s, 31.5 s of it for the server's own work; the outage was 8 % longer
     12:00:00 steps: snapshot 31.0 s - test-keys 12.3 s - apply 51.2 s - init skipped
     12:00:00 result: cluster id: 5e0c6f6e-0000-4000-8000-c0ffee
     12:00:00 remaining: the old data directory on the volume of openbao-0: `baoctl rollback` needs it, `baoctl cleanup` removes it

@@ -84,16 +84,33 @@ impl PrivateFile {
     pub fn create(target: &Path) -> Result<Self> {
         let temporary = target.with_added_extension("temp");
         let created = remove_entry(&temporary, |path| fs::remove_file(path)).and_then(|_| {
-            let file = File::options()
+            File::options()
                 .write(true)
                 .create_new(true)
                 .mode(0o600)
-                .open(&temporary)?;
-            let file = NamedTempFile::from_parts(file, TempPath::try_from_path(&temporary)?);
-            Ok(BufWriter::with_capacity(1 << 18, file))
+                .open(&temporary)
         });
+        Self::of(created, &temporary, target)
+    }
+
+    /// Takes the file `start` as the beginning of the temporary file. It has gone from its place then.
+    pub fn extend(start: &Path, target: &Path) -> Result<Self> {
+        let temporary = target.with_added_extension("temp");
+        let opened = fs::rename(start, &temporary)
+            .and_then(|()| File::options().append(true).open(&temporary));
+        Self::of(opened, &temporary, target)
+    }
+
+    fn of(opened: io::Result<File>, temporary: &Path, target: &Path) -> Result<Self> {
+        let name = |file| {
+            Ok(NamedTempFile::from_parts(
+                file,
+                TempPath::try_from_path(temporary)?,
+            ))
+        };
+        let file = opened.and_then(name);
         Ok(Self {
-            file: created.map_err(file_error("create", &temporary))?,
+            file: BufWriter::with_capacity(1 << 18, file.map_err(file_error("create", temporary))?),
             target: target.to_owned(),
         })
     }

@@ -109,6 +109,8 @@ pub struct KubernetesPlatform {
     renewed: Mutex<HashSet<String>>,
     /// The last list of the sealed source's data directory, with the SHA-256 of what the script printed.
     pub(super) sealed_manifest: AsyncMutex<Option<(String, DigestList)>>,
+    /// The length of the draft of a store that this process has put on the first volume.
+    pub(super) staged_bytes: AsyncMutex<Option<u64>>,
     /// The release that this one's data moves to.
     pub(super) successor: Option<Successor>,
     /// True if the source is on `pebbledb`, once that is known.
@@ -184,6 +186,7 @@ impl KubernetesPlatform {
             helm: Helm::new(&options, cluster.context(), helm_namespace),
             tried_upgrade: AsyncMutex::default(),
             sealed_manifest: AsyncMutex::default(),
+            staged_bytes: AsyncMutex::default(),
             secrets: SecretStore::new(&cluster, &options.release, &options.unseal_secret),
             renewed: Mutex::default(),
             reads: OnceLock::new(),

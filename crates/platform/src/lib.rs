@@ -61,7 +61,7 @@ pub use settings::{
 };
 pub use stores::{FoundStore, SourceDirectory, Stores};
 pub use surroundings::Surroundings;
-pub use volumes::{StagedData, Volume, Volumes};
+pub use volumes::{CHANGED_FILES, StagedData, Volume, Volumes};
 
 use baoctl_core::journal::Armed;
 use baoctl_core::model::{ClusterAddress, Finding, Target};

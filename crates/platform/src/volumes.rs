@@ -10,10 +10,16 @@ use super::Result;
 use super::external::RowCount;
 use baoctl_core::files::remove_file;
 use baoctl_core::journal::Armed;
-use baoctl_core::model::Meter;
+use baoctl_core::model::{Meter, spawn_blocking};
+use baoctl_storage::data_dir::{find_stale_files, merge_archives};
 use baoctl_storage::{Digest, DigestList, SavedStore, SnapshotReader, SourceState, StoreVoter};
 
 pub(crate) const NO_WRITTEN_STORE: &str = "this platform takes no written Raft store";
+
+/// The files that differ from an earlier archive, until both are merged.
+pub const CHANGED_FILES: &str = "news.tar";
+/// Bytes of changed files up to which an archive is updated and not written again.
+const UPDATE_LIMIT: u64 = 32 << 20;
 
 /// A data directory that is prepared on the source's volume, beside the one that it replaces.
 #[derive(Debug, Clone)]
@@ -69,19 +75,8 @@ pub trait Volumes: Send + Sync {
     ) -> Result<DigestList>;
     /// Archives the data directory as a tar file of mode 0600, which appears whole or not at all.
     async fn archive_data(&self, member: &str, to: &Path, meter: &dyn Meter) -> Result<()>;
-    /// Archives the data directory, reading only what differs from the earlier archive `base`.
-    ///
-    /// `manifest` is that of the data now. Where reading is fast, everything is read.
-    async fn update_archive(
-        &self,
-        member: &str,
-        _base: &Path,
-        _manifest: &Arc<DigestList>,
-        to: &Path,
-        meter: &dyn Meter,
-    ) -> Result<()> {
-        self.archive_data(member, to, meter).await
-    }
+    /// Archives some files of the data directory in the same way. They must fit into memory.
+    async fn archive_files(&self, member: &str, paths: &[String], to: &Path) -> Result<()>;
     /// Archives at least the files of the manifest, and returns that manifest.
     ///
     /// `base` is an earlier archive, which may be `to`.
@@ -94,11 +89,11 @@ pub trait Volumes: Send + Sync {
         meter: &dyn Meter,
     ) -> Result<Arc<DigestList>> {
         let manifest = Arc::new(self.data_manifest(member, phase, meter).await?);
-        match base {
-            Some(base) => self.update_archive(member, base, &manifest, to, meter),
-            None => self.archive_data(member, to, meter),
+        let update = async { update_archive(self, member, base?, &manifest, to).await };
+        // Whatever the reason, everything can still be archived.
+        if update.await.is_none() {
+            self.archive_data(member, to, meter).await?;
         }
-        .await?;
         Ok(manifest)
     }
 
@@ -173,6 +168,16 @@ pub trait Volumes: Send + Sync {
     ) -> Result<()>;
     /// Returns the id and the address that the member has on Raft, after the switch.
     async fn identify_voter(&self, member: &str) -> Result<StoreVoter>;
+    /// Copies the draft of a store to the volume of a member that may serve, unless a move is quick.
+    ///
+    /// [`place_raft_store`](Self::place_raft_store) then sends only what the store has beyond it.
+    async fn stage_raft_store(
+        &self,
+        member: &str,
+        draft: &Path,
+        meter: &dyn Meter,
+        armed: &Armed,
+    ) -> Result<()>;
     /// Makes a file the member's `vault.db`, whole or not at all. The file may be gone afterwards.
     ///
     /// Other Raft files move aside under `label` first: the server would replay their log over the
@@ -212,4 +217,26 @@ pub trait Volumes: Send + Sync {
         paths: &[String],
         armed: &Armed,
     ) -> Result<()>;
+}
+
+/// Archives a data directory from the earlier archive `base` and the files that differ.
+///
+/// `None` if those are many, or if that fails.
+async fn update_archive<V: Volumes + ?Sized>(
+    volumes: &V,
+    member: &str,
+    base: &Path,
+    manifest: &Arc<DigestList>,
+    to: &Path,
+) -> Option<()> {
+    let (from, wanted) = (base.to_owned(), manifest.clone());
+    let stale = spawn_blocking(move || find_stale_files(&from, &wanted));
+    let (paths, bytes) = stale.await.ok()?.ok()?;
+    (bytes <= UPDATE_LIMIT && paths.len() <= manifest.len() / 2).then_some(())?;
+    let news = to.with_file_name(CHANGED_FILES);
+    volumes.archive_files(member, &paths, &news).await.ok()?;
+    let (base, wanted, to) = (base.to_owned(), manifest.clone(), to.to_owned());
+    let merge =
+        move || (merge_archives(&base, &news, &wanted, &to).ok()).and(remove_file(&news).ok());
+    spawn_blocking(merge).await.ok()?
 }

@@ -46,17 +46,22 @@ pub(super) struct Element<'page> {
 }
 
 impl Store {
-    /// Opens the store as its last complete transaction left it.
-    pub(super) fn open(path: &Path) -> Result<Self> {
+    /// Opens a file for its single pages. It need not have a tree.
+    pub(super) fn open_pages(path: &Path, page_size: u64) -> Result<Self> {
         let file = File::open(path).map_err(file_error("open", path))?;
-        let mut store = Self {
+        Ok(Self {
             size: file.metadata().map_err(file_error("examine", path))?.len(),
             file,
             path: path.to_owned(),
-            page_size: 0,
+            page_size,
             root: 0,
             transaction: 0,
-        };
+        })
+    }
+
+    /// Opens the store as its last complete transaction left it.
+    pub(super) fn open(path: &Path) -> Result<Self> {
+        let mut store = Self::open_pages(path, 0)?;
         // Transactions write to the first two pages in turn.
         let mut last = None;
         for at in [0].into_iter().chain(PAGE_SIZES) {
@@ -265,6 +270,14 @@ pub(super) fn list_children(page: &[u8]) -> Vec<Child> {
     let children: Option<Vec<Child>> = locate_elements(page).map(read).collect();
     let is_branch = number(page, 8, 2) == Some(BRANCH);
     children.filter(|_| is_branch).unwrap_or_default()
+}
+
+/// Returns the elements of a leaf; `None` for another page, or a damaged one.
+pub(super) fn parse_leaf(page: &[u8]) -> Option<Vec<Element<'_>>> {
+    is_leaf(page).then_some(())?;
+    locate_elements(page)
+        .map(|at| parse_element(page, at))
+        .collect()
 }
 
 /// Finds the root of a bucket in the leaf that names it.

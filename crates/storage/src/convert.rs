@@ -197,6 +197,12 @@ pub fn convert_data(
     converter.finish(data, out, meter)
 }
 
+/// True for an entry that a conversion only copies. It may test, filter or repeat each other one.
+pub(crate) fn is_plain(key: &str) -> bool {
+    let is_of_issuer = strip_issuer_file(key).is_some() || key.ends_with(DEFAULT_PROVIDER);
+    !(split_namespace(key).1.starts_with("core/") || is_vital(key) || is_of_issuer)
+}
+
 /// Finds the files that a server on Raft reads under the key [`ISSUER_CONFIG`].
 ///
 /// The entry under the file's own key stays, so a store has each entry of its data directory.

@@ -102,8 +102,7 @@ impl DigestList {
 
     /// Reads a file that [`save`](Self::save) wrote.
     pub fn load(path: &Path) -> Result<Self> {
-        let file = File::open(path).map_err(file_error("open", path))?;
-        Self::read_from(BufReader::with_capacity(1 << 18, file))
+        Self::collect(&mut DigestReader::open(path)?)
     }
 
     /// Returns the SHA-256 of the text form in hex.
@@ -205,6 +204,14 @@ pub struct DigestReader<R> {
     number: u64,
     last: String,
     finished: bool,
+}
+
+impl DigestReader<BufReader<File>> {
+    /// Opens a file with the text form.
+    pub fn open(path: &Path) -> Result<Self> {
+        let file = File::open(path).map_err(file_error("open", path))?;
+        Ok(Self::new(BufReader::with_capacity(1 << 18, file)))
+    }
 }
 
 impl<R: BufRead> DigestReader<R> {

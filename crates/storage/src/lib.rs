@@ -11,6 +11,7 @@
 //! - [`live_store`]: the entries of a running one
 //! - `replay`: the same with the writes that only its log has
 //! - `store_writer`: snapshot to such a store
+//! - [`staged`]: such a store from live data, finished with what has changed since
 //! - [`parity`]: compares the converted source with a snapshot of the new cluster
 //!
 //! All functions block; call them on a thread of their own. To cancel one, let its
@@ -38,6 +39,7 @@ mod raft_tls;
 mod replay;
 pub mod shamir;
 pub mod snapshot;
+pub mod staged;
 mod store_writer;
 #[cfg(test)]
 mod testing;
@@ -62,7 +64,7 @@ pub use snapshot::{
     Diff, Inspection, SnapshotDigests, SnapshotReader, Verified, diff_entries, inspect,
     read_raft_tls, verify,
 };
-pub use store_writer::{StoreVoter, write_edited_store, write_recovered_store};
+pub use store_writer::{STORE_HEAD, StoreVoter, write_edited_store, write_recovered_store};
 
 /// Waits for a thread, and passes its panic on.
 fn join<T>(thread: std::thread::ScopedJoinHandle<'_, T>) -> T {

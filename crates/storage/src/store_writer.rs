@@ -1,19 +1,24 @@
-//! Writes a snapshot as the store of a Raft server, the file `vault.db`, in one pass.
+//! Writes the store of a Raft server, the file `vault.db`: from a snapshot, or from a draft.
 //!
 //! The server takes the file for its latest snapshot, and needs nothing beside it. The writer
 //! holds one key for each page in memory.
 
+mod pages;
+
+use std::collections::btree_map;
 use std::fs::File;
-use std::io::{self, Write};
-use std::os::unix::fs::FileExt;
+use std::io;
+use std::iter::Peekable;
+use std::ops::Range;
 use std::path::Path;
 
 use prost::Message;
 
+use self::pages::{Element, META_PAGES, PAGE, Pages, Tree};
 use super::barrier::Barrier;
 use super::barrier::offline::EntryEdits;
-use super::bolt::{BRANCH, BUCKET, HEADER, LEAF, MAGIC, Store, VERSION, checksum};
-use super::error::{Result, StorageError};
+use super::bolt::{self, BUCKET, LEAF, Store, count_pages, parse_leaf};
+use super::error::Result;
 use super::raft_store::{
     CONFIG, ConfigurationValue, DATA, EditedEntries, IndexValue, LAST_INDEX, MEMBERS, Server,
 };
@@ -22,12 +27,8 @@ use super::snapshot::{RAFT_TLS, SnapshotReader};
 use baoctl_core::files::{PrivateFile, file_error};
 use baoctl_core::model::strip_scheme;
 
-/// A server with larger pages takes the size from the file.
-const PAGE: usize = 4096;
-const META: u64 = 4;
-const FREE_LIST: u64 = 0x10;
-/// The page with the empty list of free pages. It follows the two meta pages.
-const FREE_LIST_PAGE: u64 = 2;
+/// The bytes at the start of a draft that differ in its store. All others stay.
+pub const STORE_HEAD: u64 = META_PAGES * PAGE as u64;
 /// The Raft index of the data. A follower that has less gets the whole store.
 const INDEX: u64 = 100;
 
@@ -97,32 +98,128 @@ fn write_store_at(
     (voters, index): (&[StoreVoter], u64),
     out: &Path,
 ) -> Result<()> {
-    let failed = |error: io::Error| StorageError::from(file_error("write", out)(error));
-    let mut pages = Pages {
-        file: PrivateFile::create(out)?,
-        next: 0,
-    };
-    for kind in [META, META, FREE_LIST] {
-        pages.write(kind, &[]).map_err(failed)?;
+    let mut writer = StoreWriter::create(out, edits)?;
+    snapshot.for_each(|key, value| writer.add(key.as_bytes(), value))?;
+    writer.finish(voters, index)
+}
+
+/// Writes sorted entries as a draft: the leaves of a store, which no server opens.
+pub(crate) fn write_draft(
+    out: &Path,
+    entries: impl FnOnce(&mut dyn FnMut(&str, &[u8]) -> Result<()>) -> Result<()>,
+) -> Result<()> {
+    let none = EntryEdits::new();
+    let mut writer = StoreWriter::create(out, &none)?;
+    entries(&mut |key, value| writer.add(key.as_bytes(), value))?;
+    let ended = writer.data.end_leaf(&mut writer.pages);
+    ended.map_err(file_error("write", out))?;
+    Ok(writer.pages.file.publish()?)
+}
+
+/// Makes a store of a draft, which is used up.
+///
+/// Only its first [`STORE_HEAD`] bytes change. The leaves that have edits are appended again.
+pub(crate) fn finish_draft(
+    draft: &Path,
+    edits: &EntryEdits,
+    voter: StoreVoter,
+    out: &Path,
+) -> Result<()> {
+    let leaves = Store::open_pages(draft, PAGE as u64)?;
+    let end = leaves.size / leaves.page_size;
+    let pages = Pages::after(PrivateFile::extend(draft, out)?, end);
+    let (mut writer, mut id) = (StoreWriter::new(pages, out, edits), META_PAGES);
+    while id < end {
+        let page = leaves.page(id)?;
+        let taken = id..id + count_pages(&page);
+        id = taken.end;
+        let elements = parse_leaf(&page).ok_or_else(|| leaves.damaged("a leaf"))?;
+        writer.add_leaf(taken, &elements)?;
     }
-    let mut data = Tree::default();
-    let mut push = |key: &str, value: Option<&[u8]>| match value {
-        Some(value) => data
-            .push(&mut pages, Element::leaf(0, key.as_bytes(), value))
-            .map_err(failed),
-        None => Ok(()),
-    };
-    let mut pending = edits.iter().peekable();
-    snapshot.for_each(|key, value| {
-        while let Some((edited, value)) = pending.next_if(|it| it.0.as_str() <= key) {
-            push(edited, value.as_deref())?;
+    writer.finish(&[voter], INDEX)
+}
+
+/// Writes entries in the order of their keys, with edits among them.
+struct StoreWriter<'a> {
+    pages: Pages,
+    data: Tree,
+    /// The edits that are not written yet.
+    edits: Peekable<btree_map::Iter<'a, String, Option<Vec<u8>>>>,
+    out: &'a Path,
+}
+
+impl<'a> StoreWriter<'a> {
+    fn new(pages: Pages, out: &'a Path, edits: &'a EntryEdits) -> Self {
+        Self {
+            pages,
+            data: Tree::default(),
+            edits: edits.iter().peekable(),
+            out,
         }
-        push(key, (!edits.contains_key(key)).then_some(value))
-    })?;
-    pending.try_for_each(|(key, value)| push(key, value.as_deref()))?;
-    let root = data.finish(&mut pages).map_err(failed)?;
-    write_top(&mut pages, root, voters, index).map_err(failed)?;
-    Ok(pages.file.publish()?)
+    }
+
+    fn create(out: &'a Path, edits: &'a EntryEdits) -> Result<Self> {
+        let pages = Pages::start(PrivateFile::create(out)?);
+        Ok(Self::new(
+            pages.map_err(file_error("write", out))?,
+            out,
+            edits,
+        ))
+    }
+
+    fn push(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+        let pushed = self
+            .data
+            .push(&mut self.pages, Element::leaf(0, key, value));
+        Ok(pushed.map_err(|error| file_error("write", self.out)(error))?)
+    }
+
+    /// Writes the next edits, as long as their keys are due.
+    fn push_edits(&mut self, is_due: impl Fn(&[u8]) -> bool) -> Result<()> {
+        while let Some((key, value)) = self.edits.next_if(|it| is_due(it.0.as_bytes())) {
+            if let Some(value) = value {
+                self.push(key.as_bytes(), value)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// True if the next edit is that of this key, or of an earlier one.
+    fn has_edit_up_to(&mut self, key: &[u8]) -> bool {
+        self.edits.peek().is_some_and(|it| it.0.as_bytes() <= key)
+    }
+
+    /// Adds an entry, unless an edit replaces or removes it.
+    fn add(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
+        self.push_edits(|it| it < key)?;
+        if self.has_edit_up_to(key) {
+            return Ok(());
+        }
+        self.push(key, value)
+    }
+
+    /// Adds a leaf that takes these pages of the file. With an edit in it, they become free.
+    fn add_leaf(&mut self, pages: Range<u64>, elements: &[bolt::Element<'_>]) -> Result<()> {
+        if let Some((first, last)) = elements.first().zip(elements.last()) {
+            self.push_edits(|it| it < first.key)?;
+            if !self.has_edit_up_to(last.key) {
+                let kept = self.data.keep(&mut self.pages, pages.start, first.key);
+                return Ok(kept.map_err(|error| file_error("write", self.out)(error))?);
+            }
+        }
+        self.pages.free.extend(pages);
+        elements
+            .iter()
+            .try_for_each(|it| self.add(it.key, it.value))
+    }
+
+    fn finish(mut self, voters: &[StoreVoter], index: u64) -> Result<()> {
+        self.push_edits(|_| true)?;
+        let data = self.data.finish(&mut self.pages);
+        let written = data.and_then(|data| write_top(&mut self.pages, data, voters, index));
+        written.map_err(file_error("write", self.out))?;
+        Ok(self.pages.file.publish()?)
+    }
 }
 
 /// Writes what is above the entries: the configuration, the buckets and the meta pages.
@@ -150,153 +247,5 @@ fn write_top(pages: &mut Pages, data: u64, voters: &[StoreVoter], index: u64) ->
         Element::leaf(BUCKET, name, &[root.to_le_bytes(), [0; 8]].concat())
     };
     let root = pages.write(LEAF, &[(CONFIG, config), (DATA, data)].map(bucket))?;
-    pages.file.flush()?;
-    let file = File::options().write(true).open(pages.file.path())?;
-    for transaction in 0..2 {
-        let fields = [
-            MAGIC | VERSION << 32,
-            PAGE as u64,
-            root,
-            0,
-            FREE_LIST_PAGE,
-            pages.next,
-            transaction,
-        ];
-        let mut meta = fields.map(u64::to_le_bytes).concat();
-        meta.extend(checksum(&meta).to_le_bytes());
-        file.write_all_at(&meta, transaction * PAGE as u64 + HEADER as u64)?;
-    }
-    Ok(())
-}
-
-/// An element of a page: its flags in a leaf, or its child in a branch, and its key and value.
-struct Element {
-    number: u64,
-    key_length: usize,
-    bytes: Vec<u8>,
-}
-
-impl Element {
-    fn leaf(flags: u64, key: &[u8], value: &[u8]) -> Self {
-        Self {
-            number: flags,
-            key_length: key.len(),
-            bytes: [key, value].concat(),
-        }
-    }
-
-    fn key(&self) -> &[u8] {
-        &self.bytes[..self.key_length]
-    }
-
-    const fn size(&self) -> usize {
-        HEADER + self.bytes.len()
-    }
-}
-
-/// The file, written page after page.
-struct Pages {
-    file: PrivateFile,
-    /// The number of the next page.
-    next: u64,
-}
-
-impl Pages {
-    /// Writes a page, with as many after it as its elements need, and returns its number.
-    fn write(&mut self, kind: u64, elements: &[Element]) -> io::Result<u64> {
-        let word = |it: usize| u32::try_from(it).map(u64::from).map_err(io::Error::other);
-        let size = HEADER + elements.iter().map(Element::size).sum::<usize>();
-        let (number, count) = (self.next, size.div_ceil(PAGE));
-        let mut words = vec![
-            number,
-            kind | word(elements.len())? << 16 | word(count - 1)? << 32,
-        ];
-        // The distance from the description of an element to its key.
-        let mut distance = HEADER * elements.len();
-        for element in elements {
-            let (at, key) = (word(distance)?, word(element.key_length)?);
-            words.extend(if kind == BRANCH {
-                [at | key << 32, element.number]
-            } else {
-                [
-                    element.number | at << 32,
-                    key | word(element.bytes.len() - element.key_length)? << 32,
-                ]
-            });
-            distance = distance + element.bytes.len() - HEADER;
-        }
-        words
-            .iter()
-            .try_for_each(|it| self.file.write_all(&it.to_le_bytes()))?;
-        elements
-            .iter()
-            .try_for_each(|it| self.file.write_all(&it.bytes))?;
-        self.file.write_all(&[0; PAGE][..count * PAGE - size])?;
-        self.next += count as u64;
-        Ok(number)
-    }
-
-    /// Writes a page, and returns the element of a branch that leads to it.
-    fn write_child(&mut self, kind: u64, elements: &[Element]) -> io::Result<Element> {
-        let key = elements.first().map_or_default(Element::key);
-        Ok(Element {
-            number: self.write(kind, elements)?,
-            ..Element::leaf(0, key, &[])
-        })
-    }
-}
-
-/// A bucket whose entries come in the order of their keys.
-#[derive(Default)]
-struct Tree {
-    /// The leaf that is being filled, and the size of its elements.
-    leaf: Vec<Element>,
-    size: usize,
-    /// The leaves that are written.
-    children: Vec<Element>,
-}
-
-impl Tree {
-    fn push(&mut self, pages: &mut Pages, element: Element) -> io::Result<()> {
-        // The server would not find an entry that is out of order.
-        if self.leaf.last().map_or_default(Element::key) >= element.key() {
-            return Err(io::Error::other(
-                "the keys of the snapshot are not in order",
-            ));
-        }
-        if !self.leaf.is_empty() && HEADER + self.size + element.size() > PAGE {
-            self.children.push(pages.write_child(LEAF, &self.leaf)?);
-            (self.leaf, self.size) = (Vec::new(), 0);
-        }
-        self.size += element.size();
-        self.leaf.push(element);
-        Ok(())
-    }
-
-    /// Writes the last leaf and the branches, and returns the root.
-    fn finish(mut self, pages: &mut Pages) -> io::Result<u64> {
-        self.children.push(pages.write_child(LEAF, &self.leaf)?);
-        let mut level = self.children;
-        while level.len() > 1 {
-            let (mut rest, mut above) = (&level[..], Vec::new());
-            while !rest.is_empty() {
-                let mut size = HEADER;
-                let fitting = rest.iter().take_while(|it| {
-                    size += it.size();
-                    size <= PAGE
-                });
-                // A server panics when it removes entries below a branch with one child.
-                let count = fitting.count().max(2);
-                let (branch, later) = rest.split_at(if count + 1 >= rest.len() {
-                    rest.len()
-                } else {
-                    count
-                });
-                above.push(pages.write_child(BRANCH, branch)?);
-                rest = later;
-            }
-            level = above;
-        }
-        Ok(level[0].number)
-    }
+    pages.finish(root)
 }

@@ -9,6 +9,7 @@ use async_trait::async_trait;
 use baoctl_core::journal::Armed;
 use baoctl_core::model::{Meter, StorageKind};
 use baoctl_platform::{Error, Result, Servers, StagedData, Volume, Volumes};
+use baoctl_storage::data_dir::archive_files;
 use baoctl_storage::{DigestList, SavedStore, SourceState, StoreVoter, save_store};
 
 use super::data_dir;
@@ -86,9 +87,11 @@ impl Volumes for ScriptedPlatform {
         phase: SourceState,
         _: &dyn Meter,
     ) -> Result<DigestList> {
-        Ok(self
+        let manifest = self
             .read(|world| data_dir::manifest(&world.data, phase))
-            .await??)
+            .await??;
+        self.handle.faults.point("after a manifest");
+        Ok(manifest)
     }
 
     async fn archive_data(&self, _: &str, to: &Path, _: &dyn Meter) -> Result<()> {
@@ -99,6 +102,14 @@ impl Volumes for ScriptedPlatform {
         self.handle
             .faults
             .point("after a copy of the data directory");
+        Ok(())
+    }
+
+    async fn archive_files(&self, _: &str, paths: &[String], to: &Path) -> Result<()> {
+        self.handle.faults.point("before a copy of some files");
+        self.read(|world| archive_files(&world.data, paths, to))
+            .await??;
+        self.handle.faults.point("after a copy of some files");
         Ok(())
     }
 
@@ -251,6 +262,20 @@ impl Volumes for ScriptedPlatform {
     async fn identify_voter(&self, member: &str) -> Result<StoreVoter> {
         let (id, address) = (member.to_owned(), format!("https://{member}:8201"));
         self.read(|_| StoreVoter { id, address }).await
+    }
+
+    async fn stage_raft_store(
+        &self,
+        member: &str,
+        _: &Path,
+        _: &dyn Meter,
+        _: &Armed,
+    ) -> Result<()> {
+        self.act("send the draft of the store", |world| {
+            world.member_mut(member).migrating = true;
+            Ok(())
+        })
+        .await
     }
 
     async fn place_raft_store(

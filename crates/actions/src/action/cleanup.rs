@@ -31,6 +31,7 @@ use baoctl_checks::context::last_copy::find_run_in;
 use baoctl_core::files::remove_file;
 use baoctl_core::model::counted;
 use baoctl_platform::RaftFiles;
+use baoctl_storage::staged::STAGED_FILES;
 
 /// Checks that the new cluster serves with all voters: afterwards no rollback is possible.
 pub struct CheckNewCluster;
@@ -60,7 +61,7 @@ pub const COPIES: [&str; 12] = [
     JOB_SNAPSHOT,
 ];
 /// Copies that only a killed process leaves.
-const STORES: [&str; 7] = [
+const STORES: [&str; 8] = [
     RETURNED_FILES,
     STORE_SNAPSHOT,
     "trial-store.snap.db",
@@ -68,6 +69,7 @@ const STORES: [&str; 7] = [
     "trial.snap",
     "lost.snap",
     "backup-again.tar",
+    baoctl_platform::CHANGED_FILES,
 ];
 /// Files of a run that changes a cluster on Raft.
 const OF_REQUESTS: [&str; 4] = [
@@ -266,6 +268,7 @@ pub fn list_copies_in(directory: &Path) -> Vec<PathBuf> {
     let names = itertools::chain!(
         COPIES,
         STORES,
+        STAGED_FILES,
         MEMBER_STORES,
         [GIVEN_SNAPSHOT, MADE_TOKEN],
         OF_REQUESTS,

@@ -3,11 +3,17 @@
 use super::prelude::*;
 use super::support::data_keys::is_keyring_resave;
 use super::support::run_files::SealedCopyFiles;
-use super::support::sealed_copy::{can_old_keys_open, changed_entries, make_sealed_copy};
+use super::support::sealed_copy::{
+    can_old_keys_open, changed_entries, describe_snapshot, ensure_files, make_sealed_copy,
+};
 use super::support::source::{check_source_is_sealed, read_manifest};
+use super::support::staged_copy::{copy_changes, stages_store};
 use super::support::trial::{TrialData, raft_tls_of, run_trial_restore};
 use baoctl_checks::context::own_lock::find_own_lock;
 use baoctl_storage::SourceState;
+
+/// The part of a conversion that the lists of all entries take, as measured.
+const LISTS: f64 = 0.2;
 
 /// See [`super::ActionSpec::CopySealedData`].
 pub struct CopySealedData {
@@ -29,6 +35,13 @@ impl Action for CopySealedData {
             calls![
                 "{members}: copy `vault.db`",
                 "convert the copy with the last write to {snapshot}",
+            ]
+        } else if stages_store(ctx) {
+            let changes = files.staged.changes.display();
+            calls![
+                "{first}: read the manifest of the data directory (path, size, SHA-256)",
+                "{first}: copy the keys, the tables and each changed file to {changes}",
+                "convert those files, checking each against the manifest",
             ]
         } else {
             calls![
@@ -57,12 +70,20 @@ impl Action for CopySealedData {
     fn estimate(&self, estimate: &mut EstimateBuilder) {
         estimate.has_raft_tls = self.include_raft_tls;
         let timings = estimate.timings;
-        estimate.add(0.0, timings.manifest + timings.copy + timings.convert);
+        let copying = if timings.is_staged {
+            LISTS * timings.convert + timings.read_entry
+        } else {
+            timings.copy + timings.convert
+        };
+        estimate.add(0.0, timings.manifest + copying);
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {
         check_source_is_sealed(ctx).await?;
-        let (copied, seal_material) = make_sealed_copy(ctx, self.include_raft_tls, None).await?;
+        let (mut copied, seal_material) = match copy_changes(ctx, self.include_raft_tls).await? {
+            Some(staged) => staged,
+            None => make_sealed_copy(ctx, self.include_raft_tls, None).await?,
+        };
         // A database can end a list early without an error. In place, `write-store` copies again itself.
         let is_copied_again = ctx.has_action("write-store") && !ctx.origin().is_apart();
         if ctx.has_external_storage() && !is_copied_again {
@@ -85,6 +106,7 @@ impl Action for CopySealedData {
         } else {
             let why = "changed since the trial restore: repeating it with the sealed copy";
             ctx.note(Level::Info, format!("{} {why}", changed.join(", ")));
+            copied = ensure_files(ctx, copied).await?;
             repeat_trial_restore(ctx, &trial, &copied, &armed).await?
         };
         Ok(evidence(&copied).with(&trial).into())
@@ -114,8 +136,7 @@ async fn repeat_trial_restore(
 ) -> Result<TrialResult> {
     let (files, raft_tls) = (SealedCopyFiles::of(ctx), raft_tls_of(trial)?);
     let data = if ctx.origin().is_on_raft() {
-        let (path, sha256) = (files.snapshot, copied.sha256.clone());
-        TrialData::Snapshot(Snapshot { path, sha256 })
+        TrialData::Snapshot(describe_snapshot(ctx, copied))
     } else {
         TrialData::SealedArchive(files.archive, find_own_lock(ctx).await?)
     };

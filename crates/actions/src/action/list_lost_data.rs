@@ -10,7 +10,6 @@ use super::support::cluster::start_cluster;
 use super::support::configuration::read_configuration;
 use super::support::entry_paths::{MountTable, VersionedSecrets};
 use super::support::keys::current_keys;
-use super::support::parity::exact::open_list;
 use super::support::run_files::SealedCopyFiles;
 use super::support::sealed_copy::ensure_sealed_copy;
 use baoctl_core::files::write_private;
@@ -76,7 +75,7 @@ impl Action for ListLostData {
             })?;
             let _ = std::fs::remove_file(&snapshot);
             let (mounts, mut key) = (MountTable::new(&was), String::new());
-            let mut keys = open_list(&manifest)?;
+            let mut keys = baoctl_storage::DigestReader::open(&manifest)?;
             while keys.next_digest(&mut key)?.is_some() {
                 let entry = mounts.path_of(&key);
                 if let Some((mount, path)) = entry.filter(|(_, path)| !present.contains(path)) {

@@ -6,6 +6,7 @@
 
 mod abandon_data;
 mod add_members;
+mod archive_sealed_data;
 mod await_storage;
 mod await_voters;
 mod back_up;
@@ -229,6 +230,12 @@ kinds::table! { |planned|
     }: "copy-sealed-data", Outage, Ordered, [Single]
         => copy_sealed_data::CopySealedData { include_raft_tls },
         Prerequisite("write-migration-lock", "a server could start and change the data");
+
+    /// Archives the sealed data after the outage. With it, the store is written before the outage.
+    ArchiveSealedData {}: "archive-sealed-data", Read, Ordered, [Single, ForServer]
+        => archive_sealed_data::ArchiveSealedData,
+        Prerequisite("copy-sealed-data", "it archives that copy"),
+        Prerequisite("write-store", "only a written store needs no archive");
 
     /// Stops the source of another release, so that it does not serve beside the new cluster.
     StopSource {}: "stop-source", Outage, Ordered, [Single] => stop_source::StopSource,

@@ -516,7 +516,7 @@ async fn check_restore_target(
     let sha256 = hash_run_file(&snapshot).await?;
     let snapshot = snapshot.display();
     ensure!(
-        sha256 == copied.sha256,
+        Some(&sha256) == copied.sha256.as_ref(),
         "{snapshot} changed after the conversion; nothing was restored"
     );
     ensure!(

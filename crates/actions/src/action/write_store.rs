@@ -12,8 +12,10 @@ use super::support::run_files::{SealedCopyFiles, WRITTEN_STORE};
 use super::support::sealed_copy::ensure_sealed_copy;
 use super::support::served_store::{check_store_has_not_served, has_led_on_store};
 use super::support::source::{
-    check_copy_is_newest, check_source_is_unchanged, describe_new_store, discard_new_store,
+    check_copy_is_newest, check_source_is_sealed, check_source_is_unchanged, describe_new_store,
+    discard_new_store,
 };
+use super::support::staged_copy::stages_store;
 use baoctl_core::files::remove_file;
 use baoctl_storage::barrier::offline::StoredCopy;
 
@@ -44,6 +46,31 @@ async fn has_taken_store(ctx: &Context) -> Result<bool> {
     is_serving(ctx).await
 }
 
+/// Writes the store on this machine: from its draft, or else from the whole sealed copy.
+async fn write_and_compare(ctx: &Context, first: &str, has_draft: bool) -> Result<ExactCopy> {
+    if !has_draft {
+        ensure_sealed_copy(ctx).await?;
+    }
+    let voter = ctx.platform.identify_voter(first).await?;
+    let tables = StoredCopy::Snapshot(SealedCopyFiles::of(ctx).locate_keys());
+    let edits = split_mount_tables(ctx, tables).await?;
+    let (files, out, written) = (
+        SealedCopyFiles::of(ctx),
+        ctx.file(WRITTEN_STORE),
+        edits.clone(),
+    );
+    blocking(move || {
+        if has_draft {
+            return files
+                .staged
+                .finish_store(&files.values, &written, voter, &out);
+        }
+        baoctl_storage::write_edited_store(&files.snapshot, &written, &[voter], &out)
+    })
+    .await?;
+    check_written_store(ctx, &ctx.file(WRITTEN_STORE), edits).await
+}
+
 #[async_trait]
 impl Action for WriteStore {
     fn title(&self, ctx: &Context) -> String {
@@ -54,6 +81,13 @@ impl Action for WriteStore {
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
         let (first, store) = (ctx.first()?, ctx.file(WRITTEN_STORE));
         let store = store.display();
+        if stages_store(ctx) {
+            return Ok(calls![
+                "{first}: GET sys/seal-status",
+                "add the changes to the unfinished store, read it again, and compare every entry with the sealed source",
+                "{first}: move other Raft files aside, send the changes, and put the store in place as vault.db",
+            ]);
+        }
         Ok(calls![
             "{first}: GET sys/seal-status; compare the data directory with the sealed copy",
             "write {store}, read it again, and compare every entry with the sealed source",
@@ -71,6 +105,9 @@ impl Action for WriteStore {
 
     fn estimate(&self, estimate: &mut EstimateBuilder) {
         let timings = estimate.timings;
+        if timings.is_staged {
+            return estimate.add(0.0, timings.convert / 2.0 + 2.0 * timings.read_entry);
+        }
         let writing = timings.store.unwrap_or(timings.copy);
         estimate.add(0.0, timings.manifest.max(writing + timings.convert / 2.0));
     }
@@ -80,26 +117,20 @@ impl Action for WriteStore {
         check_switch_holds(ctx).await?;
         check_store_has_not_served(ctx).await?;
         stop_if_empty(ctx, &first, &armed).await?;
-        let write = async {
-            ensure_sealed_copy(ctx).await?;
-            let voter = ctx.platform.identify_voter(&first).await?;
-            let (snapshot, out) = (SealedCopyFiles::of(ctx).snapshot, store.clone());
-            let edits = split_mount_tables(ctx, StoredCopy::Snapshot(snapshot.clone())).await?;
-            let written = edits.clone();
-            blocking(move || {
-                baoctl_storage::write_edited_store(&snapshot, &written, &[voter], &out)
-            })
-            .await?;
-            check_written_store(ctx, &store, edits).await
-        };
+        let has_draft = ctx.fact::<SealedCopy>()?.sha256.is_none()
+            && SealedCopyFiles::of(ctx).can_finish_store();
         let check = async {
-            // `stop-source` reads the data of another release again.
             if ctx.origin().is_apart() {
+                // `stop-source` reads the data of another release again.
                 check_copy_is_newest(ctx).await
+            } else if has_draft && !ctx.state.was_done_earlier("copy-sealed-data") {
+                // The data was read a moment ago. `replace-source` or `archive-sealed-data` reads it again.
+                check_source_is_sealed(ctx).await
             } else {
                 check_source_is_unchanged(ctx).await
             }
         };
+        let write = write_and_compare(ctx, &first, has_draft);
         // Both only read the volume, and clients wait.
         let (unchanged, exact) = tokio::join!(check, write);
         let exact = unchanged.and(exact)?;

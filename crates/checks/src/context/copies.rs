@@ -13,7 +13,7 @@ impl SealedCopy {
     pub fn of(made: &Conversion, manifest_digest: String) -> Self {
         Self {
             manifest_digest: Some(manifest_digest),
-            sha256: made.archive.sha256.clone(),
+            sha256: Some(made.archive.sha256.clone()),
             entries: made.data.entries,
             grafted: made.grafted,
         }

@@ -36,6 +36,9 @@ pub struct Timings {
     /// Writing a Raft store and putting it in place, if that was tried.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store: Option<f64>,
+    /// True if that store is written before the outage, which then moves only the changes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_staged: bool,
 }
 
 impl Timings {

@@ -490,13 +490,13 @@ pub struct SealedSource {
 
 /// The snapshot to restore.
 ///
-/// Its files are in the run's directory on the machine that made it: see `copy_sealed_data::Files`.
+/// Its files are in the run's directory on the machine that made it: see `SealedCopyFiles`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SealedCopy {
     /// SHA-256 of the manifest's text, hex; `None` if it was made from a snapshot.
     pub manifest_digest: Option<String>,
-    /// SHA-256 of the converted snapshot, hex.
-    pub sha256: String,
+    /// SHA-256 of the converted snapshot, hex; `None` while the copy is a staged one with its changes.
+    pub sha256: Option<String>,
     /// Number of entries of the source.
     pub entries: u64,
     /// True if `core/raft/tls` was grafted in.

@@ -1,8 +1,6 @@
 //! Archives of a data directory: a tar stream from a pod into a private file.
 
-use std::io::Write;
 use std::path::Path;
-use std::sync::Arc;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufWriter};
 
@@ -13,7 +11,7 @@ use crate::api::exec::{ScriptExit, Shell};
 use baoctl_core::files::{PrivateFile, file_error};
 use baoctl_core::model::{Meter, Unit};
 use baoctl_platform::{Result, bail};
-use baoctl_storage::{DigestList, data_dir};
+use baoctl_storage::data_dir;
 
 pub(super) const ARCHIVE: &str = concat!(
     include_str!("scripts/list_top.sh"),
@@ -23,8 +21,6 @@ pub(super) const ARCHIVE: &str = concat!(
 pub(super) const ARCHIVE_FILES: &str = include_str!("scripts/archive_files.sh");
 /// Bytes of a stream that are read at once.
 const PIECE: usize = 1 << 18;
-/// Bytes of changed files up to which an archive is updated and not written again.
-const UPDATE_LIMIT: u64 = 32 << 20;
 
 /// Archives the entries of a data directory as a tar file, which appears whole or not at all.
 pub(super) async fn write(data: &DataDirectory, to: &Path, meter: &dyn Meter) -> Result<()> {
@@ -41,58 +37,15 @@ pub(super) async fn write(data: &DataDirectory, to: &Path, meter: &dyn Meter) ->
     }
 }
 
-/// Archives a data directory from the earlier archive `base` and the files that differ.
-///
-/// If those are many, everything is archived again.
-pub(super) async fn update(
-    data: &DataDirectory,
-    base: &Path,
-    manifest: &Arc<DigestList>,
-    to: &Path,
-    meter: &dyn Meter,
-) -> Result<()> {
-    let changes = read_changes(data, base, manifest, &to.with_added_extension("news")).await;
-    if let Ok(Some(changes)) = changes {
-        let (base, wanted, to) = (base.to_owned(), manifest.clone(), to.to_owned());
-        let merge = move || data_dir::merge_archives(&base, changes.path(), &wanted, &to);
-        if let Ok(Ok(())) = baoctl_core::model::spawn_blocking(merge).await {
-            return Ok(());
-        }
-    }
-    // Whatever the reason, everything can still be archived.
-    write(data, to, meter).await
-}
-
-/// Reads the files that differ from `base` into a temporary tar file.
-///
-/// Returns `None` if they are too many.
-async fn read_changes(
-    data: &DataDirectory,
-    base: &Path,
-    manifest: &Arc<DigestList>,
-    to: &Path,
-) -> Result<Option<PrivateFile>> {
-    let (from, wanted) = (base.to_owned(), manifest.clone());
-    let found =
-        baoctl_core::model::spawn_blocking(move || data_dir::find_stale_files(&from, &wanted))
-            .await;
-    let Ok(Ok((paths, bytes))) = found else {
-        return Ok(None);
-    };
-    if bytes > UPDATE_LIMIT || paths.len() > manifest.len() / 2 {
-        return Ok(None);
-    }
+/// Archives some files of a data directory.
+pub(super) async fn write_files(data: &DataDirectory, paths: &[String], to: &Path) -> Result<()> {
     let names: String = paths.iter().flat_map(|path| ["./", path, "\0"]).collect();
     let length = names.len().to_string();
-    let tar = data
+    let archives = data
         .shell
         .run_with_input(ARCHIVE_FILES, &[&data.path, &length], names.as_bytes())
         .await?;
-    let mut file = PrivateFile::create(to)?;
-    file.write_all(&tar)
-        .and_then(|()| file.flush())
-        .map_err(file_error("write", to))?;
-    Ok(Some(file))
+    Ok(data_dir::join_archives(&archives, to)?)
 }
 
 /// Writes the archive to a file.

@@ -16,7 +16,6 @@ pub mod tar_stream;
 pub(super) mod written_store;
 
 use std::path::Path;
-use std::sync::Arc;
 
 use async_trait::async_trait;
 use itertools::Itertools;
@@ -25,11 +24,12 @@ use uuid::Uuid;
 
 use self::access::{DataDirectory, VolumeAccess};
 use self::helper_pod::WORK;
+use self::written_store::Transfer;
 use crate::KubernetesPlatform;
 use crate::api::exec::ScriptExit;
 use crate::release::layout::{has_env, server_in};
 use baoctl_core::journal::Armed;
-use baoctl_core::model::{Meter, Unit};
+use baoctl_core::model::{Meter, SilentMeter, Unit};
 use baoctl_platform::chart::member::NODE_ID;
 use baoctl_platform::external::{RowCount, StorageTask};
 use baoctl_platform::migration::{MigrationLog, PARALLEL};
@@ -137,16 +137,8 @@ impl Volumes for KubernetesPlatform {
         archive::write(&self.open_data(member, meter).await?, to, meter).await
     }
 
-    async fn update_archive(
-        &self,
-        member: &str,
-        base: &Path,
-        manifest: &Arc<DigestList>,
-        to: &Path,
-        meter: &dyn Meter,
-    ) -> Result<()> {
-        let data = self.open_data(member, meter).await?;
-        archive::update(&data, base, manifest, to, meter).await
+    async fn archive_files(&self, member: &str, paths: &[String], to: &Path) -> Result<()> {
+        archive::write_files(&self.open_data(member, &SilentMeter).await?, paths, to).await
     }
 
     async fn count_rows(&self) -> Result<Option<RowCount>> {
@@ -268,6 +260,19 @@ impl Volumes for KubernetesPlatform {
         })
     }
 
+    async fn stage_raft_store(
+        &self,
+        member: &str,
+        draft: &Path,
+        meter: &dyn Meter,
+        armed: &Armed,
+    ) -> Result<()> {
+        let data = &require_data(member, self.volumes.open(member).await?)?;
+        let staged = Transfer::new(data, draft, meter, armed).stage().await?;
+        *self.staged_bytes.lock().await = Some(staged);
+        Ok(())
+    }
+
     /// Writes from within the sealed source's pod, which saves the start of another.
     async fn place_raft_store(
         &self,
@@ -278,8 +283,11 @@ impl Volumes for KubernetesPlatform {
         armed: &Armed,
     ) -> Result<()> {
         self.layout.ordinal(member)?;
-        let data = require_data(member, self.volumes.open(member).await?)?;
-        written_store::upload(&data, store, label, meter, armed).await?;
+        let data = &require_data(member, self.volumes.open(member).await?)?;
+        let staged = self.staged_bytes.lock().await.take();
+        Transfer::new(data, store, meter, armed)
+            .finish(staged, label)
+            .await?;
         // A helper pod that stays would keep the volume on its node.
         self.volumes.remove_helper(member).await
     }

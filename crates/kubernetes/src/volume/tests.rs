@@ -323,7 +323,7 @@ fn changed_files_are_archived_in_batches_by_each_tar() {
         let args = [text(data.path()), &length];
         let (exit, tar) = programs.run(ARCHIVE_FILES, &args, names.as_bytes());
         assert_eq!(exit.code, 0, "{exit:?}");
-        fs::write(&news, tar).unwrap();
+        baoctl_storage::data_dir::join_archives(&tar, &news).unwrap();
         baoctl_storage::data_dir::merge_archives(&base, &news, &wanted, &merged).unwrap();
         let stale = baoctl_storage::data_dir::find_stale_files(&merged, &wanted);
         assert_eq!(stale.unwrap(), (Vec::new(), 0));

@@ -44,6 +44,10 @@ pub(super) fn manifest(
                     relay.is_cancelled()
                 })
             }
+            // The conversion of sealed data tests its files, and clients may wait.
+            None if phase == SourceState::Sealed => {
+                baoctl_storage::data_dir::hash_directory(data, &options, relay)
+            }
             None => baoctl_storage::create_manifest(DataSource::Directory(data), &options, relay)
                 .map(|it| it.0),
         };

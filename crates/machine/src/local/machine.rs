@@ -49,12 +49,7 @@ pub(crate) trait Machine: Servers + Volumes + Sized {
     fn raft_member(&self, member: &str) -> Result<RaftMember>;
 
     /// Stops a member's server, starts it, and waits until its API answers.
-    async fn restart(&self, member: &str) -> Result<()> {
-        let service = self.service(member)?;
-        service.stop().await?;
-        service.start().await?;
-        service.await_api(&self.connect(member)?).await
-    }
+    async fn restart(&self, member: &str) -> Result<()>;
     /// Returns a file with the owner and the label that new files of a member's server need.
     fn owner_model(&self, member: &str) -> Result<PathBuf> {
         Ok(self.files(member)?.data())

@@ -29,6 +29,7 @@ mod start_inputs;
 mod stores;
 mod topology;
 mod volume;
+mod written_store;
 
 pub use binary::find_bao;
 pub(super) use binary::find_named_bao;

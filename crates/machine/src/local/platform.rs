@@ -200,6 +200,13 @@ fn resolve(path: &Path) -> Result<PathBuf> {
 
 #[async_trait]
 impl Machine for LocalPlatform {
+    async fn restart(&self, member: &str) -> Result<()> {
+        process::stop_for_restart(&self.files(member)?).await?;
+        let service = self.service(member)?;
+        service.start().await?;
+        service.await_api(&self.connect(member)?).await
+    }
+
     fn names(&self) -> Vec<String> {
         let topology = self.topology();
         let used = self.members.map_or(usize::MAX, |it| it as usize);

@@ -19,6 +19,10 @@ use baoctl_platform::{Result, bail};
 
 /// Time for a server to shut down.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
+/// The same before a restart, like the grace period of a pod.
+///
+/// A leader that has stepped down sleeps for 10 s, and does not end sooner (`manualStepDownSleepPeriod`).
+const RESTART_GRACE: Duration = Duration::from_millis(500);
 /// Time for the kernel to remove a killed server.
 const KILL_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -98,11 +102,16 @@ pub(super) fn find(node: &NodeFiles) -> Result<Option<Running>> {
 
 /// Shuts the node's server down, kills it if that takes too long, and waits until it is gone.
 pub(crate) async fn stop(node: &NodeFiles) -> Result<()> {
-    let signals = [
-        (Signal::TERM, SHUTDOWN_TIMEOUT),
-        (Signal::KILL, KILL_TIMEOUT),
-    ];
-    end(node, &signals).await
+    stop_within(node, SHUTDOWN_TIMEOUT).await
+}
+
+/// Does that for a server that starts again at once.
+pub(super) async fn stop_for_restart(node: &NodeFiles) -> Result<()> {
+    stop_within(node, RESTART_GRACE).await
+}
+
+async fn stop_within(node: &NodeFiles, grace: Duration) -> Result<()> {
+    end(node, &[(Signal::TERM, grace), (Signal::KILL, KILL_TIMEOUT)]).await
 }
 
 /// Kills the node's server and waits until it is gone.

@@ -14,6 +14,7 @@ use super::migrate::migrate;
 use super::platform::LocalPlatform;
 use super::relay::blocking;
 use super::staged_data;
+use super::written_store;
 use crate::host::HostPlatform;
 use baoctl_core::files::{self, file_error};
 use baoctl_core::journal::Armed;
@@ -21,7 +22,7 @@ use baoctl_core::model::{Meter, SilentMeter};
 use baoctl_platform::external::{ROWS, RowCount, StorageTask};
 use baoctl_platform::pebbledb::{LOCK, PEBBLEDB_LOCK, is_pebbledb_file};
 use baoctl_platform::{Platform, Result, StagedData, Volume, Volumes, bail};
-use baoctl_storage::data_dir::STORES;
+use baoctl_storage::data_dir::{STORES, archive_files};
 use baoctl_storage::{DigestList, SavedStore, SourceState, StoreVoter};
 
 /// The Raft files in a data directory: the state, and a directory with log and snapshots.
@@ -83,6 +84,15 @@ impl Volumes for AnyMachine {
         let data = self.data_dir(member, meter).await?;
         let to = to.to_owned();
         blocking(meter, move |relay| data_dir::archive(&data, &to, relay)).await
+    }
+
+    async fn archive_files(&self, member: &str, paths: &[String], to: &Path) -> Result<()> {
+        let data = self.data_dir(member, &SilentMeter).await?;
+        let (paths, to) = (paths.to_vec(), to.to_owned());
+        blocking(&SilentMeter, move |_| {
+            Ok(archive_files(&data, &paths, &to)?)
+        })
+        .await
     }
 
     async fn count_rows(&self) -> Result<Option<RowCount>> {
@@ -207,6 +217,17 @@ impl Volumes for AnyMachine {
         Ok(self.raft_member(member)?.into())
     }
 
+    async fn stage_raft_store(
+        &self,
+        member: &str,
+        draft: &Path,
+        meter: &dyn Meter,
+        _armed: &Armed,
+    ) -> Result<()> {
+        let (directory, draft) = (self.files(member)?.migration(), draft.to_owned());
+        blocking(meter, move |_| written_store::stage(&draft, &directory)).await
+    }
+
     async fn place_raft_store(
         &self,
         member: &str,
@@ -221,10 +242,7 @@ impl Volumes for AnyMachine {
         let (data, directory, store) = (node.data(), node.migration(), store.to_owned());
         let label = label.to_owned();
         blocking(meter, move |_| {
-            files::remove_directory(&directory)?;
-            files::create_private_directory(&directory)?;
-            let staged = directory.join(RAFT[0]);
-            move_to_volume(&store, &staged)?;
+            let staged = written_store::move_into(&store, &directory)?;
             files::copy_owner(&owner, &staged)?;
             move_raft_aside(&data, &label)?;
             fence::place_raft_file(&staged, &data, RAFT[0])?;
@@ -262,19 +280,6 @@ impl Volumes for AnyMachine {
         let remove = move |relay: &_| data_dir::remove(&data, &paths, relay);
         blocking(&SilentMeter, remove).await
     }
-}
-
-/// Moves a file, or copies it to another file system and reads the copy back.
-fn move_to_volume(from: &Path, to: &Path) -> Result<()> {
-    if fs::rename(from, to).is_ok() {
-        return Ok(());
-    }
-    let copied = fs::copy(from, to).and_then(|_| fs::File::open(to)?.sync_all());
-    copied.map_err(file_error("write", to))?;
-    if files::hash_file(from)? != files::hash_file(to)? {
-        bail!("{} differs from what baoctl wrote", to.display());
-    }
-    Ok(())
 }
 
 /// True if a directory has a Raft store. A server that is killed at its first start leaves an empty file.

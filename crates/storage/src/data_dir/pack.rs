@@ -1,4 +1,4 @@
-//! Archives a directory and makes its manifest, with one read of each file.
+//! Makes the manifest of a directory, and its archive, with one read of each file.
 
 use std::fs::File;
 use std::path::Path;
@@ -9,12 +9,12 @@ use tar::Builder;
 
 use super::chunk::Detail;
 use super::types::ReadOptions;
-use super::walk::DirectoryReader;
+use super::walk::{DirectoryReader, FileReader};
 use crate::digests::DigestList;
 use crate::error::{Result, StorageError};
 use crate::key::key_to_path;
 use baoctl_core::files::{PrivateFile, file_error};
-use baoctl_core::model::{Meter, Unit};
+use baoctl_core::model::Meter;
 
 /// Appends a file of mode 0600.
 pub fn append_file(tar: &mut Builder<PrivateFile>, path: &Path, content: &[u8]) -> io::Result<()> {
@@ -22,6 +22,38 @@ pub fn append_file(tar: &mut Builder<PrivateFile>, path: &Path, content: &[u8]) 
     header.set_size(content.len() as u64);
     header.set_mode(0o600);
     tar.append_data(&mut header, path, content)
+}
+
+/// Makes the manifest of a directory, without a test that its files are entries.
+pub fn hash_directory(root: &Path, options: &ReadOptions, meter: &dyn Meter) -> Result<DigestList> {
+    let mut manifest = DigestList::default();
+    DirectoryReader::new(root, options, Detail::OnlyDigest).read(&mut |chunk| {
+        for entry in chunk.entries() {
+            entry
+                .file
+                .map_or(Ok(()), |it| manifest.push(entry.key, it))?;
+        }
+        chunk.count(meter);
+        Ok(())
+    })?;
+    manifest.sort()?;
+    Ok(manifest)
+}
+
+/// Writes some files of a directory as a tar file, which appears whole or not at all.
+pub fn archive_files(root: &Path, paths: &[String], to: &Path) -> Result<()> {
+    let (mut tar, mut reader) = (
+        Builder::new(PrivateFile::create(to)?),
+        FileReader::default(),
+    );
+    for path in paths {
+        let read = reader.read(root, path);
+        let content = read.map_err(file_error("read", &root.join(path)))?;
+        let content = content.map_err(|problem| StorageError::data_file(path, problem))?;
+        append_file(&mut tar, path.as_ref(), content).map_err(file_error("write", to))?;
+    }
+    let file = tar.into_inner().map_err(file_error("write", to))?;
+    Ok(file.publish()?)
 }
 
 /// Writes the files of the manifest as a tar file, which appears whole or not at all.
@@ -49,8 +81,7 @@ pub fn archive_directory(
             }
             // Fails while the disk is busy.
             let _ = written.try_send(());
-            meter.advance(Unit::Entries, chunk.len() as u64);
-            meter.advance(Unit::Bytes, chunk.bytes);
+            chunk.count(meter);
             if is_cancelled() {
                 return Err(StorageError::cancelled());
             }

@@ -9,7 +9,7 @@ use super::types::{DataSource, DataSummary, Entry, ReadOptions, Skipped};
 use super::walk::DirectoryReader;
 use crate::digests::{Digest, DigestList};
 use crate::error::{Result, StorageError};
-use baoctl_core::model::{Meter, Unit};
+use baoctl_core::model::Meter;
 
 /// Reads every file of a data directory and passes it to `each`.
 ///
@@ -38,8 +38,7 @@ pub fn read(
             }
             each(&entry)?;
         }
-        meter.advance(Unit::Entries, chunk.len() as u64);
-        meter.advance(Unit::Bytes, chunk.bytes);
+        chunk.count(meter);
         Ok(())
     };
     let detail = if hash { Detail::Digest } else { Detail::None };

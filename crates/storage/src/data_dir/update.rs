@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 use std::fs::File;
-use std::io::{self, BufReader, Write};
+use std::io::{self, BufReader, Read, Write};
 use std::path::Path;
 
 use itertools::Itertools;
@@ -38,25 +38,36 @@ pub fn find_stale_files(base: &Path, wanted: &DigestList) -> Result<(Vec<String>
 /// It does not compare digests: the reader of the archive checks it with the manifest.
 pub fn merge_archives(base: &Path, news: &Path, wanted: &DigestList, to: &Path) -> Result<()> {
     let mut kept: HashSet<_> = wanted.keys().map(|key| key_to_path(&key)).try_collect()?;
-    let mut tar = tar::Builder::new(PrivateFile::create(to)?);
-    append(news, &mut tar, |path| {
-        kept.remove(path);
-        true
+    let open = |path| File::open(path).map(|it| BufReader::with_capacity(1 << 18, it));
+    write_archive(to, |tar| {
+        append(open(news)?, tar, |path| {
+            kept.remove(path);
+            true
+        })?;
+        append(open(base)?, tar, |path| kept.contains(path))
     })
-    .and_then(|()| append(base, &mut tar, |path| kept.contains(path)))
-    .and_then(|()| tar.into_inner())
-    .map_err(file_error("write", to))?
-    .publish()?;
-    Ok(())
+}
+
+/// Writes several archives in a row as one.
+pub fn join_archives(archives: &[u8], to: &Path) -> Result<()> {
+    write_archive(to, |tar| append(archives, tar, |_| true))
+}
+
+fn write_archive(
+    to: &Path,
+    append_all: impl FnOnce(&mut tar::Builder<PrivateFile>) -> io::Result<()>,
+) -> Result<()> {
+    let mut tar = tar::Builder::new(PrivateFile::create(to)?);
+    let file = append_all(&mut tar).and_then(|()| tar.into_inner());
+    Ok(file.map_err(file_error("write", to))?.publish()?)
 }
 
 fn append(
-    from: &Path,
+    from: impl Read,
     tar: &mut tar::Builder<impl Write>,
     mut takes: impl FnMut(&str) -> bool,
 ) -> io::Result<()> {
-    let mut archive = tar::Archive::new(BufReader::with_capacity(1 << 18, File::open(from)?));
-    // The changed files come as several archives in a row.
+    let mut archive = tar::Archive::new(from);
     archive.set_ignore_zeros(true);
     for member in archive.entries()? {
         let member = member?;

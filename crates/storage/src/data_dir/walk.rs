@@ -17,8 +17,8 @@ use crate::key::{key_to_path, path_to_key, split};
 use baoctl_core::files::file_error;
 
 const READERS: usize = 2;
-/// Files per job, enough to make the exchange between threads cheap.
-const FILES_PER_JOB: usize = 256;
+/// Files per job, enough to make the exchange between threads cheap. Large files need small jobs.
+const FILES_PER_JOB: usize = 64;
 /// Number of waiting jobs, and of finished ones that wait for their turn.
 const QUEUE: usize = 4;
 

@@ -11,7 +11,10 @@ use super::last_snapshot::{path_of_latest, read_time_of_latest};
 use super::{MovedFiles, list_moved_files};
 use crate::action::prelude::*;
 use crate::action::support::last_writes::last_export;
-use crate::action::support::run_files::{convert_options, count_source, open_run_file};
+use crate::action::support::run_files::{
+    SealedCopyFiles, convert_options, count_source, open_run_file,
+};
+use crate::action::support::staged_copy::settle_staged_copy;
 use baoctl_bao::Node;
 use baoctl_checks::check::open_keyring_of;
 use baoctl_checks::context::last_copy::{
@@ -21,7 +24,7 @@ use baoctl_core::files::{remove_file, rename};
 use baoctl_core::journal::LostWrites;
 use baoctl_core::model::counted;
 use baoctl_storage::barrier::contents::SnapshotContents;
-use baoctl_storage::{DataSource, SourceState};
+use baoctl_storage::{DataSource, SourceState, StorageError};
 
 /// The snapshot of a sealed source.
 const SEALED: &str = "final.snap";
@@ -284,7 +287,9 @@ impl Action for KeepLastCopies {
 
     async fn observe(&self, ctx: &Context) -> Result<Observation> {
         let is_done = self.has_judged.load(Ordering::Relaxed)
-            || list_own_snapshots(ctx).is_empty() && list_moved_files(ctx).await?.0.is_empty();
+            || list_own_snapshots(ctx).is_empty()
+                && !SealedCopyFiles::of(ctx).staged.has_archives()
+                && list_moved_files(ctx).await?.0.is_empty();
         Ok(Observation::done_if(
             is_done,
             "the cleanup removes no such copy",
@@ -292,6 +297,11 @@ impl Action for KeepLastCopies {
     }
 
     async fn apply(&self, ctx: &Context, _: Armed) -> Result<Outcome> {
+        match settle_staged_copy(ctx).await {
+            // A damaged file is no copy.
+            Err(Error::Storage(error)) if !matches!(error, StorageError::File(_)) => {}
+            settled => settled?,
+        }
         let mut stays = Box::pin(self.read_remaining(ctx)).await?;
         let fate = self.runs.get(&ctx.run);
         let own = (ctx.run, fate.map_or(Descent::Earlier, |it| it.descent));

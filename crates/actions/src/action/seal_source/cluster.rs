@@ -86,7 +86,7 @@ async fn check_source_can_stop(ctx: &Context) -> Result<()> {
     }
     let ctx = &ctx.of_source();
     if ctx.has_external_storage() {
-        return copy_before_seal(ctx).await;
+        return copy_before_seal(ctx).await.map(drop);
     }
     let (leader, token) = (
         ctx.await_active_member().await?,

@@ -10,6 +10,7 @@ use crate::action::support::cluster::{
     await_status, clear_followers, clear_raft_files, outage_end_mark, unseal_node,
 };
 use crate::action::support::source::{is_data_as_copied, record_unseen_service};
+use crate::action::support::staged_copy::{settle_staged_copy, stages_store};
 use baoctl_core::model::SilentMeter;
 use baoctl_storage::SourceState;
 
@@ -26,12 +27,15 @@ impl Action for SealServer {
     }
 
     async fn describe(&self, ctx: &Context) -> Result<Vec<String>> {
-        let mut calls = describe_reads(ctx)?;
+        let (first, mut calls) = (ctx.first()?, describe_reads(ctx)?);
+        calls.extend(calls![if stages_store(ctx) =>
+            "{first}: copy the data again, and put an unfinished Raft store of it on the volume"
+        ]);
         if ctx.auto_seal().is_some_and(|it| it.lacks_token) {
-            calls.push(format!("{}: stop", ctx.first()?));
+            calls.push(format!("{first}: stop"));
             return Ok(calls);
         }
-        calls.push(format!("{}: PUT sys/seal", ctx.first()?));
+        calls.push(format!("{first}: PUT sys/seal"));
         with_stop(ctx, calls)
     }
 
@@ -142,8 +146,19 @@ impl Action for SealServer {
         if ctx.state.count_intents("switch-to-raft") > 0 {
             clear_followers(ctx, &ctx.followers(), &armed).await;
         }
+        if stages_store(ctx)
+            && let Err(error) = discard_staged_store(ctx, &first, &armed).await
+        {
+            let left = "the store that was written ahead is left over, and no server reads it";
+            ctx.note(Level::Warn, format!("{left}: {error}"));
+        }
         Ok(served.into())
     }
+}
+
+async fn discard_staged_store(ctx: &Context, first: &str, armed: &Armed) -> Result<()> {
+    settle_staged_copy(ctx).await?;
+    Ok(ctx.platform.discard_migration(first, armed).await?)
 }
 
 /// Makes sure that the server which gets the old key runs on the old storage.
@@ -207,6 +222,9 @@ async fn check_data_is_as_sealed(ctx: &Context, first: &str) -> Result<Option<u6
             return Ok(None);
         }
     };
+    if !is_unchanged {
+        settle_staged_copy(ctx).await?;
+    }
     ensure!(
         is_unchanged,
         "the data directory of {first} changed after the seal, and no server runs on it. The \

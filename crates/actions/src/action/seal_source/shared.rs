@@ -6,9 +6,9 @@ use crate::action::prelude::*;
 use crate::action::support::configuration::read_configuration;
 use crate::action::support::entry_paths::VersionedSecrets;
 use crate::action::support::release::{check_automation_is_suspended, start_dependents};
-use crate::action::support::run_files::SealedCopyFiles;
 use crate::action::support::sealed_copy::copy_before_seal;
 use crate::action::support::source::find_source_obstacle;
+use crate::action::support::staged_copy::{stage_store, stages_store};
 use crate::action::support::trial::{TrialData, check_trial_age, raft_tls_of, test_seal};
 use baoctl_bao::Node;
 
@@ -116,16 +116,19 @@ pub(super) async fn check_can_seal(target: &Context, members: usize) -> Result<(
     Ok(())
 }
 
-/// Copies what has changed since the backup, and tests the seal of a source that has one.
+/// Copies what has changed since the backup, tests the seal of a source that has one, and stages the store.
 ///
 /// A server that serves proves nothing: without its seal it cannot start again, not for a rollback either.
 pub(super) async fn copy_and_test_seal(ctx: &Context, armed: &Armed) -> Result<()> {
-    copy_before_seal(ctx).await?;
-    if ctx.auto_seal().is_none() {
-        return Ok(());
+    let archive = copy_before_seal(ctx).await?;
+    if ctx.auto_seal().is_some() {
+        let data = TrialData::LiveArchive(archive);
+        test_seal(ctx, data, raft_tls_of(&ctx.fact()?)?, armed).await?;
     }
-    let data = TrialData::LiveArchive(SealedCopyFiles::of(ctx).archive);
-    test_seal(ctx, data, raft_tls_of(&ctx.fact()?)?, armed).await
+    if stages_store(ctx) {
+        stage_store(ctx, armed).await?;
+    }
+    Ok(())
 }
 
 /// Ends the outage with this mark, once the member serves the source's data again.

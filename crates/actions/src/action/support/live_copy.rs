@@ -2,6 +2,7 @@
 
 use super::run_files::{convert_options, count_source, open_run_file};
 use super::source::read_manifest;
+use super::staged_copy::stages_store;
 use super::stopwatch::Stopwatch;
 use crate::action::prelude::*;
 use baoctl_core::files::hash_file;
@@ -20,7 +21,10 @@ pub async fn copy_live_data(ctx: &Context, name: &str, write_values: bool) -> Re
         // It makes the copy that the archive reads.
         read_manifest(ctx, SourceState::Live).await?;
     }
-    let mut timings = Timings::default();
+    let mut timings = Timings {
+        is_staged: stages_store(ctx),
+        ..Timings::default()
+    };
     let mut watch = Stopwatch::start();
     platform.read_entry(&first, own_lock::KEY).await?;
     timings.read_entry = watch.lap();

@@ -10,9 +10,10 @@ use super::new_cluster::is_serving;
 use super::parity::replication::StoreDigests;
 use super::parity::{classify_entries, parity_counts, source_configuration};
 use super::run_files::{GIVEN_SNAPSHOT, SealedCopyFiles};
-use super::sealed_copy::{can_old_keys_open, ensure_sealed_copy};
+use super::sealed_copy::{can_old_keys_open, describe_snapshot, ensure_sealed_copy};
 use super::source::is_data_as_copied;
 use super::source_cluster::check_stores_exist;
+use super::staged_copy::settle_staged_copy;
 use super::trial::{TrialData, raft_tls_of, test_seal};
 use super::{overwritten, return_point};
 use crate::action::prelude::*;
@@ -101,9 +102,8 @@ pub(super) async fn needs_seal_test(ctx: &Context) -> bool {
 
 /// Refuses a rollback unless the seal still opens the old data.
 pub(super) async fn test_seal_of_source(ctx: &Context, armed: &Armed) -> Result<()> {
-    let sha256 = ensure_sealed_copy(ctx).await?.sha256;
-    let path = SealedCopyFiles::of(ctx).snapshot;
-    let (snapshot, raft_tls) = (Snapshot { path, sha256 }, raft_tls_of(&ctx.fact()?)?);
+    let snapshot = describe_snapshot(ctx, &ensure_sealed_copy(ctx).await?);
+    let raft_tls = raft_tls_of(&ctx.fact()?)?;
     test_seal(ctx, TrialData::Snapshot(snapshot), raft_tls, armed).await
 }
 
@@ -225,6 +225,7 @@ pub async fn check_source_is_intact(ctx: &Context) -> Result<()> {
         // One that has run since has newer data, too.
         check_stores_exist(ctx).await?;
     } else {
+        settle_staged_copy(ctx).await?;
         ensure!(
             is_data_as_copied(ctx).await?,
             "the data of {} changed after the seal: there is no old data to return to. The sealed data is \

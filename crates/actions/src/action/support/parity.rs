@@ -3,7 +3,6 @@
 pub mod exact;
 pub mod replication;
 
-use self::exact::open_list;
 use self::replication::StoreDigests;
 use super::configuration::mount_paths;
 use super::run_files::SealedCopyFiles;
@@ -11,7 +10,7 @@ use crate::action::prelude::*;
 use baoctl_core::model::ParityCounts;
 use baoctl_storage::barrier::UNSEAL_KEYS;
 use baoctl_storage::changes::{Changes, MountPaths};
-use baoctl_storage::{DigestList, Parity, ParityOptions};
+use baoctl_storage::{DigestList, DigestReader, Parity, ParityOptions};
 
 /// Engines that write to their storage by themselves: rotation, tidying, periodic work.
 const SELF_WRITING_ENGINES: [&str; 7] = [
@@ -59,7 +58,10 @@ pub async fn classify_entries(
         cubbyholes: configuration.prefixes(|path, _| path == "cubbyhole/"),
         served,
     };
-    let (mut source, mut found) = (open_list(&SealedCopyFiles::of(ctx).values)?, store.open()?);
+    let (mut source, mut found) = (
+        DigestReader::open(&SealedCopyFiles::of(ctx).values)?,
+        store.open()?,
+    );
     blocking(move || baoctl_storage::parity(&mut source, &mut found, &options)).await
 }
 
@@ -69,7 +71,10 @@ pub async fn count_changes(
     store: &StoreDigests,
     configuration: &Configuration,
 ) -> Result<Changes> {
-    let (mut source, mut found) = (open_list(&SealedCopyFiles::of(ctx).values)?, store.open()?);
+    let (mut source, mut found) = (
+        DigestReader::open(&SealedCopyFiles::of(ctx).values)?,
+        store.open()?,
+    );
     let mounts = mount_paths(configuration);
     blocking(move || Changes::find(&mut source, &mut found, &mounts, &|_| true)).await
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use crate::action::prelude::*;
 use baoctl_core::files::{hash_file, remove_file};
 use baoctl_core::model::{SharedMeter, SilentMeter, Unit};
+use baoctl_storage::staged::StagedCopy;
 use baoctl_storage::{ConvertOptions, ReadOptions, SnapshotReader, SourceState};
 
 pub(crate) use baoctl_checks::context::{BACKUP_SNAPSHOT, MEMBER_STORES};
@@ -34,6 +35,8 @@ pub struct SealedCopyFiles {
     pub values: PathBuf,
     /// The manifest, made beside the data.
     pub manifest: PathBuf,
+    /// The files that stand in for the archive and the snapshot, until those are made.
+    pub staged: StagedCopy,
 }
 
 impl SealedCopyFiles {
@@ -44,6 +47,7 @@ impl SealedCopyFiles {
             snapshot: ctx.file("final.snap"),
             values: ctx.file("final.snap.values"),
             manifest: ctx.file("final.manifest"),
+            staged: StagedCopy::at(|name| ctx.file(name)),
         }
     }
 
@@ -56,8 +60,23 @@ impl SealedCopyFiles {
     /// Returns true if this machine has every file that later actions read.
     pub fn are_complete(&self, copied: &SealedCopy) -> bool {
         let manifest = copied.manifest_digest.as_ref().map(|_| &self.manifest);
-        let mut all = [&self.snapshot, &self.values].into_iter().chain(manifest);
-        all.all(|path| path.is_file())
+        let mut all = [&self.values].into_iter().chain(manifest);
+        let is_staged = copied.sha256.is_none() && self.staged.has_archives();
+        (is_staged || self.snapshot.is_file()) && all.all(|path| path.is_file())
+    }
+
+    /// True if the draft of the store is there, with all that finishes it.
+    pub fn can_finish_store(&self) -> bool {
+        let needed = [&self.staged.changed_entries, &self.values, &self.manifest];
+        self.staged.has_draft() && needed.iter().all(|path| path.is_file())
+    }
+
+    /// Returns a snapshot that has at least the keys and tables of the sealed data.
+    pub fn locate_keys(self) -> PathBuf {
+        if self.snapshot.is_file() {
+            return self.snapshot;
+        }
+        self.staged.changed_entries
     }
 }
 

@@ -1,34 +1,44 @@
 //! The copy of the sealed data directory, converted into the snapshot that is restored.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::data_keys::{data_key_fingerprints, split_mount_tables};
 use super::parity::exact::check_converted_snapshot;
-use super::run_files::{
-    SealedCopyFiles, convert_options, count_source, hash_run_file, open_run_file,
-};
+use super::run_files::{SealedCopyFiles, convert_options, count_source, hash_run_file};
+use super::sealed_conversion::{CopyAndKeys, choose_sealed_options, convert_archive, require_lock};
 use super::snapshot::prepare_snapshot;
 use super::source::read_manifest;
 use super::source_cluster::copy_newest_store;
-use super::trial::raft_tls_of;
+use super::staged_copy::{archive_staged_copy, stages_store};
 use crate::action::prelude::*;
 use baoctl_checks::check::{require_all_rows, require_complete_source};
-use baoctl_checks::context::own_lock::find_own_lock;
 use baoctl_storage::barrier::offline::StoredCopy;
 use baoctl_storage::convert::edit_snapshot;
-use baoctl_storage::{ConvertOptions, DataSource, DigestList, SnapshotReader, SourceState};
+use baoctl_storage::{DigestList, SnapshotReader, SourceState};
 
-/// Returns the sealed copy; makes it again if its files are gone or damaged.
+/// Returns the sealed copy with its snapshot; makes it again if its files are gone or damaged.
 ///
 /// They may also be on another machine. The sealed data is still on the volume, or the operator's
 /// snapshot where it was.
 pub async fn ensure_sealed_copy(ctx: &Context) -> Result<SealedCopy> {
-    let copied: SealedCopy = ctx.fact()?;
+    ensure_files(ctx, ctx.fact()?).await
+}
+
+/// Does that for a copy that the journal may not have yet.
+pub async fn ensure_files(ctx: &Context, copied: SealedCopy) -> Result<SealedCopy> {
     let files = SealedCopyFiles::of(ctx);
-    if files.are_complete(&copied) && hash_run_file(&files.snapshot).await? == copied.sha256 {
-        return Ok(copied);
+    if files.are_complete(&copied) && files.snapshot.is_file() {
+        let sha256 = Some(hash_run_file(&files.snapshot).await?);
+        if copied.sha256.is_none() || copied.sha256 == sha256 {
+            return Ok(SealedCopy { sha256, ..copied });
+        }
+    }
+    match archive_staged_copy(ctx, &copied).await {
+        Ok(Some(archived)) => return Ok(archived),
+        Ok(None) => {}
+        Err(error) => ctx.note(Level::Detail, format!("in the staged copy: {error}")),
     }
     let path = files.snapshot.display();
     let note = format!("{path} is gone or damaged: making it again");
@@ -46,6 +56,14 @@ pub async fn ensure_sealed_copy(ctx: &Context) -> Result<SealedCopy> {
         changed.join(", ")
     );
     Ok(copied)
+}
+
+/// Returns the snapshot of the sealed copy, for a scratch node.
+pub fn describe_snapshot(ctx: &Context, copied: &SealedCopy) -> Snapshot {
+    Snapshot {
+        path: SealedCopyFiles::of(ctx).snapshot,
+        sha256: copied.sha256.clone().unwrap_or_default(),
+    }
 }
 
 /// Returns the snapshot to restore, compared with the source. Its child namespaces have Raft's tables.
@@ -71,26 +89,24 @@ pub async fn can_old_keys_open(ctx: &Context, trial: &TrialResult) -> Result<Opt
         return Ok(None);
     }
     let old = ctx.find_source_keys().await?;
-    let now = data_key_fingerprints(ctx, &old, SealedCopyFiles::of(ctx).snapshot).await?;
+    let now = data_key_fingerprints(ctx, &old, SealedCopyFiles::of(ctx).locate_keys()).await?;
     let is_same = |(term, key): (&u32, &String)| now.get(term) == Some(key);
     Ok(Some(trial.data_keys.iter().all(is_same)))
 }
 
-/// Copies and converts the sealed data directory.
+/// Copies and converts the whole sealed data directory.
 ///
-/// Also returns the digests of the entries that bind keys and data. `expected` is the digest of the
-/// manifest that the data directory must still have.
+/// `expected` is the digest of the manifest that the data directory must still have.
 pub async fn make_sealed_copy(
     ctx: &Context,
     include_raft_tls: bool,
     expected: Option<&str>,
-) -> Result<(SealedCopy, BTreeMap<String, String>)> {
+) -> Result<CopyAndKeys> {
     let ctx = &ctx.of_source();
     let first = ctx.first()?;
-    let trial: TrialResult = ctx.fact()?;
-    let raft_tls = raft_tls_of(&trial)?.filter(|_| include_raft_tls);
+    let mut options = choose_sealed_options(ctx, include_raft_tls)?;
     if ctx.origin().is_on_raft() {
-        return copy_newest_store(ctx, raft_tls, expected).await;
+        return copy_newest_store(ctx, options.raft_tls, expected).await;
     }
     ctx.meter.waiting("the copy of the sealed data directory");
     let files = SealedCopyFiles::of(ctx);
@@ -107,7 +123,7 @@ pub async fn make_sealed_copy(
             let kept = format!("Nothing was copied; the sealed data is in {archive}");
             check(&read_manifest(ctx, SourceState::Sealed).await?, &kept)?;
         }
-        archive_again(ctx, SourceState::Sealed).await
+        archive_again(ctx, SourceState::Sealed, &files.archive).await
     };
     // Clients wait. The copy of another storage runs a program on it, which needs the lock in place.
     let (migration_lock, manifest) = if ctx.source_storage()? == StorageKind::File.name() {
@@ -122,77 +138,43 @@ pub async fn make_sealed_copy(
     } else if expected.is_none() {
         require_all_rows(ctx, &manifest, SourceState::Sealed).await?;
     }
-    let meter = count_source(ctx);
-
-    let filter = ctx.fact::<Source>()?.entry_filter();
-    let mut options = convert_options(ctx, SourceState::Sealed);
     options.data.migration_lock = migration_lock;
-    let (conversion, manifest_digest) = blocking(move || -> Result<_> {
-        let digest = manifest.save(&files.manifest)?;
-        let data = DataSource::Tar(Box::new(open_run_file(&files.archive)?));
-        let options = ConvertOptions {
-            filter,
-            raft_tls,
-            manifest: Some(&manifest),
-            write_values: true,
-            ..options
-        };
-        let conversion =
-            baoctl_storage::convert_data(data, &files.snapshot, &options, meter.as_ref())?;
-        let values = conversion.values.as_ref().map(|(path, _)| path);
-        ensure!(
-            values == Some(&files.values),
-            "the conversion wrote no digests"
-        );
-        Ok((conversion, digest))
-    })
-    .await?;
-    ensure!(
-        ctx.fact::<Source>()?.namespaces > 0 || conversion.data.child_namespaces.is_empty(),
-        Remedy::RollBack,
-        "child namespaces were created after the preflight checks, and this run cannot migrate \
-         them"
-    );
-    let copied = SealedCopy::of(&conversion, manifest_digest);
-    Ok((copied, conversion.seal_material))
+    convert_archive(ctx, manifest, options).await
 }
 
-/// Returns the migration lock of this run; `None` if it is in an external storage.
-async fn require_lock(ctx: &Context) -> Result<Option<Vec<u8>>> {
-    let lock = find_own_lock(ctx).await?;
-    ensure!(
-        lock.is_some() || ctx.find::<StorageLock>().is_some(),
-        "the migration lock is not in the data directory"
-    );
-    Ok(lock)
-}
-
-/// Archives the source's data directory before the seal.
+/// Archives the source's data directory before the seal, and returns the archive.
 ///
 /// During the outage only the changes are left to copy.
-pub async fn copy_before_seal(ctx: &Context) -> Result<()> {
-    let manifest = archive_again(ctx, SourceState::Live).await?;
+pub async fn copy_before_seal(ctx: &Context) -> Result<PathBuf> {
+    let files = SealedCopyFiles::of(ctx);
+    files.staged.remove()?;
+    let to = if stages_store(ctx) {
+        files.staged.archive
+    } else {
+        files.archive
+    };
+    let manifest = archive_again(ctx, SourceState::Live, &to).await?;
     Box::pin(require_complete_source(ctx, &manifest, true)).await?;
     if ctx.has_external_storage() {
         require_all_rows(ctx, &manifest, SourceState::Live).await?;
         ctx.check_no_other_servers().await?;
     }
-    Ok(())
+    Ok(to)
 }
 
 /// Archives the data directory from the newest archive on this machine and what changed since.
-async fn archive_again(ctx: &Context, phase: SourceState) -> Result<Arc<DigestList>> {
+async fn archive_again(ctx: &Context, phase: SourceState, to: &Path) -> Result<Arc<DigestList>> {
     let (platform, first, meter) = (&ctx.platform, ctx.first()?, count_source(ctx));
     let phase = ctx.choose_read(phase).await?;
-    let to = SealedCopyFiles::of(ctx).archive;
+    let staged = SealedCopyFiles::of(ctx).staged.archive;
     let backup = ctx.find::<Backup>().map(|it| it.archive);
     // Another machine than the one that made them has none.
-    let base = [Some(to.clone()), backup]
+    let base = [Some(to.to_owned()), Some(staged), backup]
         .into_iter()
         .flatten()
         .find(|it| it.is_file());
     Ok(platform
-        .copy_data(&first, phase, base.as_deref(), &to, &*meter)
+        .copy_data(&first, phase, base.as_deref(), to, &*meter)
         .await?)
 }
 

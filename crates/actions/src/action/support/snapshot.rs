@@ -41,7 +41,7 @@ pub async fn prepare_snapshot(ctx: &Context) -> Result<SealedCopy> {
     let made = convert_snapshot(ctx, raft_tls, open).await?;
     Ok(SealedCopy {
         manifest_digest: None,
-        sha256: made.archive.sha256,
+        sha256: Some(made.archive.sha256),
         // The added keyring is no entry of the source.
         entries: made.entries - u64::from(made.grafted),
         grafted: made.grafted,

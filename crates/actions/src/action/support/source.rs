@@ -174,6 +174,11 @@ pub async fn check_replaced_source(ctx: &Context, is_sealed: bool) -> Result<Opt
     if is_sealed {
         return check_data_is_as_copied(ctx).await.map(|()| None);
     }
+    find_late_writes(ctx).await
+}
+
+/// Returns the task for the operator if the old data has changed since its copy.
+pub async fn find_late_writes(ctx: &Context) -> Result<Option<Remark>> {
     let first = ctx.first()?;
     Ok((!is_data_as_copied(ctx).await?).then(|| {
         Remark::task(format!(

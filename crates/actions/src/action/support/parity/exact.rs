@@ -3,12 +3,11 @@
 //! Nothing can have written to either, so every difference is a defect of the copy.
 
 use std::collections::BTreeSet;
-use std::io::BufReader;
 use std::path::Path;
 
 use super::mount_paths;
 use crate::action::prelude::*;
-use crate::action::support::run_files::{SealedCopyFiles, open_run_file};
+use crate::action::support::run_files::SealedCopyFiles;
 use baoctl_core::files::remove_file;
 use baoctl_storage::barrier::offline::{EntryEdits, is_of_mount_table};
 use baoctl_storage::changes::Changes;
@@ -124,7 +123,7 @@ fn prepare_check(
             {
                 bail!("{name} differs from the sealed source: {key} is missing. {NEXT}");
             }
-            let mut source = open_list(&files.values)?;
+            let mut source = DigestReader::open(&files.values)?;
             let changes = Changes::find(&mut source, found, &mounts, &compared)?;
             ensure!(
                 changes.by_mount.is_empty(),
@@ -143,7 +142,10 @@ fn find_unconverted(
     files: &SealedCopyFiles,
     compared: &dyn Fn(&str) -> bool,
 ) -> Result<Option<String>> {
-    let (mut manifest, mut values) = (open_list(&files.manifest)?, open_list(&files.values)?);
+    let (mut manifest, mut values) = (
+        DigestReader::open(&files.manifest)?,
+        DigestReader::open(&files.values)?,
+    );
     let mut dropped = None;
     merge_digests(&mut manifest, &mut values, &mut |key, file, value| {
         // A server reads neither an empty file nor half of a write.
@@ -153,9 +155,4 @@ fn find_unconverted(
         }
     })?;
     Ok(dropped)
-}
-
-/// Opens a list of digests that this run wrote.
-pub(in crate::action) fn open_list(path: &Path) -> Result<impl DigestSource + use<>> {
-    Ok(DigestReader::new(BufReader::new(open_run_file(path)?)))
 }
