@@ -56,6 +56,10 @@ rules:
   - apiGroups: [apps]
     resources: [statefulsets/scale]
     verbs: [get, patch]
+  # Optional: where no quota counts them, the pods of the trials run side by side.
+  - apiGroups: [""]
+    resources: [resourcequotas]
+    verbs: [list]
   # Limits of evictions.
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]

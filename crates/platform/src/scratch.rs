@@ -1,6 +1,7 @@
 //! What is tried and measured before the outage: the scratch server, and the target itself.
 
 use std::path::Path;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -18,6 +19,9 @@ use baoctl_storage::{StoreVoter, write_edited_store};
 
 /// The log line of a server with the complete snapshot. It then sleeps 5 s before it seals itself.
 pub const RESTORED_LINE: &str = "restored user snapshot";
+
+/// The nodes of the members, once the test of their ports has ended. It may run beside a trial.
+pub type TestedNodeNames<'a> = Pin<Box<dyn Future<Output = Vec<String>> + Send + 'a>>;
 
 /// The result of a trial of the members as the switch will make them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -157,7 +161,7 @@ pub trait ScratchServer: Send + Sync {
     async fn try_target(
         &self,
         _: &RaftSwitch,
-        _nodes: &[String],
+        _nodes: TestedNodeNames<'_>,
         _runs_migrate: bool,
         _: &dyn Meter,
         _: &Armed,

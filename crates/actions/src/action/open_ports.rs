@@ -4,8 +4,10 @@
 
 use std::collections::BTreeMap;
 
+use tokio::sync::oneshot;
+
 use super::prelude::*;
-use super::support::target_trial::{TRIAL_CALLS, serves_first, try_target};
+use super::support::target_trial::{TRIAL_CALLS, add_trial, serves_first, try_target};
 
 /// See [`super::ActionSpec::OpenPorts`].
 pub struct OpenPorts {
@@ -72,12 +74,17 @@ impl Action for OpenPorts {
         let placed = placed_followers(ctx);
         ctx.meter
             .waiting("test pods on the members' nodes to reach each other");
+        let (send, receive) = oneshot::channel();
         let test = async {
             let nodes = ctx.platform.test_connections(&placed, &armed).await?;
-            let tested = TestedNodes { nodes };
-            try_target(ctx, &tested.nodes, evidence(&tested), &armed).await
+            // Fails if the trial has ended.
+            let _ = send.send(nodes.clone());
+            Ok::<_, Error>(TestedNodes { nodes })
         };
-        let tested = test.await;
+        let nodes = Box::pin(async { receive.await.unwrap_or_default() });
+        // A closed port fails both, and only the test names it.
+        let both = tokio::try_join!(test, async { Ok(try_target(ctx, nodes, &armed).await) });
+        let tested = both.and_then(|(tested, tried)| Ok(add_trial(evidence(&tested), tried?)));
         if tested.as_ref().is_err_and(|it| !it.is_transient()) {
             // The run may end here for good: nothing of it stays.
             ctx.platform.close_ports(ctx.run, &armed).await?;

@@ -1,7 +1,7 @@
 //! Restores a copy on a scratch node, and decrypts every entry with the old keys.
 
 use super::prelude::*;
-use super::support::target_trial::{TRIAL_CALLS, is_put_off, try_target};
+use super::support::target_trial::{TRIAL_CALLS, add_trial, is_put_off, try_target};
 use super::support::trial::{
     TrialData, check_tables_split, explain_outdated_trial, run_trial_restore, undo_trial,
     writes_store,
@@ -101,7 +101,8 @@ impl Action for TrialRestore {
         if is_put_off(ctx) {
             return Ok(evidence.into());
         }
-        Ok(try_target(ctx, &[], evidence, &armed).await?.into())
+        let tried = try_target(ctx, Box::pin(async { Vec::new() }), &armed).await?;
+        Ok(add_trial(evidence, tried).into())
     }
 
     fn explain_outdated(&self, ctx: &Context) -> Option<String> {

@@ -266,6 +266,7 @@ mod tests {
                 "ciliumclusterwidenetworkpolicies",
                 "list",
             ),
+            ("Role", "", "resourcequotas", "list"),
             ("Role", "apps", "deployments", "get patch"),
             ("Role", MONITORING, "servicemonitors", OF_CHART),
             ("Role", MONITORING, "prometheusrules", OF_CHART),

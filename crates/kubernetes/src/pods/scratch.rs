@@ -34,6 +34,7 @@ use baoctl_platform::config::trial::{TrialAccess, redirect};
 use baoctl_platform::config::{ServerConfig, quote};
 use baoctl_platform::image::{change_image, image_of_version};
 use baoctl_platform::scratch::ScratchStore;
+use baoctl_platform::scratch::TestedNodeNames;
 use baoctl_platform::{
     RaftSwitch, Result, ScratchOptions, ScratchServer, StartedScratch, TriedTarget, bail,
 };
@@ -158,7 +159,7 @@ impl ScratchServer for KubernetesPlatform {
     async fn try_target(
         &self,
         switch: &RaftSwitch,
-        nodes: &[String],
+        nodes: TestedNodeNames<'_>,
         _runs_migrate: bool,
         meter: &dyn Meter,
         armed: &Armed,

@@ -10,8 +10,9 @@ mod policies;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::FutureExt;
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{ConfigMap, Pod, Service};
+use k8s_openapi::api::core::v1::{ConfigMap, Pod, ResourceQuota, Service};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use kube::ResourceExt;
 use serde_json::{Value, json};
@@ -19,6 +20,7 @@ use serde_json::{Value, json};
 use self::member::TrialMember;
 use self::pod::{LOOPBACK, TrialPods};
 use super::KubernetesPlatform;
+use super::api::client::unless_forbidden;
 use super::api::fields::pod_of;
 use super::api::labels::{labels, own_metadata};
 use super::api::objects::from_json;
@@ -33,6 +35,7 @@ use baoctl_platform::chart::member::{NODE_ID, named_host};
 use baoctl_platform::chart::policy::PLAIN;
 use baoctl_platform::config::ServerConfig;
 use baoctl_platform::config::hcl::Object;
+use baoctl_platform::scratch::TestedNodeNames;
 use baoctl_platform::{
     Error, RaftSwitch, Result, Servers, TriedTarget, bail, ensure, find_auto_seal, refused,
 };
@@ -49,7 +52,7 @@ impl KubernetesPlatform {
     pub(super) async fn run_trial(
         &self,
         switch: &RaftSwitch,
-        nodes: &[String],
+        nodes: TestedNodeNames<'_>,
         meter: &dyn Meter,
         armed: &Armed,
     ) -> Result<TriedTarget> {
@@ -74,8 +77,7 @@ impl KubernetesPlatform {
             if find_auto_seal(self).await.is_some() {
                 pods.unseal_secret = "";
             }
-            self.form_cluster(&pods, switch.replicas, nodes, &mut tried, armed)
-                .await
+            Box::pin(self.form_cluster(&pods, switch.replicas, nodes, &mut tried, armed)).await
         };
         let formed = Box::pin(formed).await;
         let removed = self.remove_trial(armed).await;
@@ -206,28 +208,41 @@ impl KubernetesPlatform {
         &self,
         pods: &TrialPods<'_>,
         voters: u32,
-        nodes: &[String],
+        nodes: TestedNodeNames<'_>,
         tried: &mut TriedTarget,
         armed: &Armed,
     ) -> Result<()> {
         let source = self.pod(&self.layout.member(0)).await?.unwrap_or_default();
         let node = source.spec.and_then(|it| it.node_name);
-        let node = node.as_ref().or(nodes.first());
-        let start =
-            |ordinal, node, leader| self.start_trial_member(pods, ordinal, node, leader, armed);
-        let leader = start(0, node, LOOPBACK).await?;
-        let address = leader.await_address().await?;
-        let other = nodes.iter().find(|it| Some(*it) != node);
-        let follower = match voters {
-            1 => None,
-            _ => Some(start(1, other, &address).await?),
+        let nodes = nodes.shared();
+        // The leader starts beside the test pods if its node is known, and no quota counts them.
+        let node = match node {
+            Some(node) if !self.may_have_quota().await? => Some(node),
+            node => node.or(nodes.clone().await.into_iter().next()),
         };
-        leader.await_answer().await?;
-        let warning = self.check_registration(&leader, pods.release).await?;
+        let node = node.as_ref();
+        let leader = self
+            .start_trial_member(pods, 0, node, LOOPBACK, armed)
+            .await?;
+        let address = leader.await_address().await?;
+        let start_follower = async {
+            if voters == 1 {
+                return Ok::<_, Error>(None);
+            }
+            let other = nodes.await.into_iter().find(|it| Some(it) != node);
+            let follower = self.start_trial_member(pods, 1, other.as_ref(), &address, armed);
+            Ok(Some((follower.await?, other)))
+        };
+        let lead = async {
+            leader.await_answer().await?;
+            let warning = self.check_registration(&leader, pods.release).await?;
+            Ok::<_, Error>((warning, leader.lead(armed).await?))
+        };
+        let (elected, follower) = tokio::join!(lead, start_follower);
+        let ((warning, keys), follower) = (elected?, follower?);
         tried.warnings.extend(warning);
-        let keys = leader.lead(armed).await?;
         "a trial member of the new release leads".clone_into(&mut tried.summary);
-        let Some(follower) = follower else {
+        let Some((follower, other)) = follower else {
             return Ok(());
         };
         follower.await_address().await?;
@@ -252,6 +267,12 @@ impl KubernetesPlatform {
         let from = other.map_or_else(String::new, |it| format!(" from {it}"));
         tried.summary = format!("{}, and a second one joined it{from}", tried.summary);
         Ok(())
+    }
+
+    /// True unless the namespace is known to have no `ResourceQuota`.
+    async fn may_have_quota(&self) -> Result<bool> {
+        let quotas = unless_forbidden(self.cluster.list::<ResourceQuota>().await)?;
+        Ok(quotas.is_none_or(|it| !it.is_empty()))
     }
 
     /// Creates a trial pod that finds the first member at the IP address `leader`.

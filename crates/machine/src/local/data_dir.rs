@@ -2,7 +2,11 @@
 
 use std::fs::{self, DirEntry};
 use std::io;
+use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
+use std::thread;
+
+use itertools::Itertools;
 
 use super::relay::Relay;
 use super::volume;
@@ -17,6 +21,9 @@ use baoctl_storage::{
 
 /// The key of the migration lock, which keeps a server on file storage from starting.
 pub(super) const MIGRATION_LOCK: &str = "core/migration";
+
+/// Threads that remove files. Each removal waits for the disk, so they halve the time even on two cores.
+const REMOVERS: usize = 16;
 
 /// Returns the file of an entry: `a/b/_c` for the key `a/b/c`.
 pub(super) fn entry_file(data: &Path, key: &str) -> Result<PathBuf> {
@@ -90,21 +97,34 @@ pub(super) fn digests(data: &Path, relay: &Relay) -> Result<DigestList> {
 
 /// Removes files, and the directories that this leaves empty.
 pub(super) fn remove(data: &Path, paths: &[String], relay: &Relay) -> Result<()> {
-    for path in paths {
+    for_each_in_threads(paths, |path| {
         check_cancelled(relay)?;
         let file = data.join(path);
-        if let Err(error) = fs::remove_file(&file)
-            && !is_missing(&error)
-        {
-            return Err(file_error("remove", &file)(error).into());
+        match fs::remove_file(&file) {
+            Err(error) if !is_missing(&error) => Err(file_error("remove", &file)(error).into()),
+            _ => Ok(()),
         }
-    }
-    // Subdirectories sort after their parents.
-    for directory in parent_directories(paths).iter().rev() {
-        // Fails for a directory that is not empty, which stays.
-        let _ = fs::remove_dir(data.join(directory));
+    })?;
+    let directories = parent_directories(paths).into_iter();
+    let levels = directories.into_group_map_by(|it| it.matches('/').count());
+    for (_, level) in levels.into_iter().sorted().rev() {
+        for_each_in_threads(&level, |directory| {
+            // Fails for a directory that is not empty, which stays.
+            let _ = fs::remove_dir(data.join(directory));
+            Ok(())
+        })?;
     }
     Ok(files::sync_directory(data)?)
+}
+
+/// Divides the items among [`REMOVERS`] threads, and returns the first error.
+fn for_each_in_threads<T: Sync>(items: &[T], each: impl Fn(&T) -> Result<()> + Sync) -> Result<()> {
+    thread::scope(|scope| {
+        let parts = items.chunks(items.len().div_ceil(REMOVERS).max(1));
+        let threads = parts.map(|part| scope.spawn(|| part.iter().try_for_each(&each)));
+        let mut threads = threads.collect_vec().into_iter();
+        threads.try_for_each(|it| it.join().unwrap_or_else(|panic| resume_unwind(panic)))
+    })
 }
 
 /// Fails if the caller no longer waits.

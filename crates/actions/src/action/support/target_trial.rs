@@ -3,32 +3,38 @@
 use super::release::raft_switch;
 use crate::action::prelude::*;
 use baoctl_platform::TriedTarget;
+use baoctl_platform::scratch::TestedNodeNames;
 
 /// The calls of [`try_target`].
 pub(in crate::action) const TRIAL_CALLS: &str = "trial members: start as the switch will make them, but empty; initialise, unseal, join; remove";
 
-/// Tries the members on these nodes, and adds the result to the evidence of the running action.
+/// Tries the members on these nodes, unless the run has done that. `None` if it has no such trial.
 pub(in crate::action) async fn try_target(
     ctx: &Context,
-    nodes: &[String],
-    mut evidence: Evidence,
+    nodes: TestedNodeNames<'_>,
     armed: &Armed,
-) -> Result<Evidence> {
+) -> Result<Option<TriedTarget>> {
     if ctx.find::<TriedTarget>().is_some() {
-        return Ok(evidence);
+        return Ok(None);
     }
     let switch = raft_switch(ctx, ctx.replicas);
     let (meter, migrates) = (ctx.meter.as_ref(), ctx.has_action("operator-migrate"));
-    let platform = &ctx.platform;
-    let tried = platform.try_target(&switch, nodes, migrates, meter, armed);
-    let Some(tried) = tried.await? else {
-        return Ok(evidence);
-    };
-    for warning in &tried.warnings {
+    let tried = ctx
+        .platform
+        .try_target(&switch, nodes, migrates, meter, armed)
+        .await?;
+    for warning in tried.iter().flat_map(|it| &it.warnings) {
         ctx.note(Level::Warn, warning);
     }
-    evidence.summary = format!("{}; {}", evidence.summary, tried.summary).into();
-    Ok(evidence.with(&tried))
+    Ok(tried)
+}
+
+/// Adds the result of such a trial to the evidence of the running action.
+pub(in crate::action) fn add_trial(mut evidence: Evidence, tried: Option<TriedTarget>) -> Evidence {
+    if let Some(tried) = &tried {
+        evidence.summary = format!("{}; {}", evidence.summary, tried.summary).into();
+    }
+    evidence.with_optional(tried)
 }
 
 /// True if no client is served, and the first member starts before any pod that only prepares.

@@ -144,7 +144,7 @@ impl ScratchServer for HostPlatform {
     async fn try_target(
         &self,
         switch: &RaftSwitch,
-        _nodes: &[String],
+        _nodes: baoctl_platform::scratch::TestedNodeNames<'_>,
         runs_migrate: bool,
         _: &dyn Meter,
         _: &Armed,
