@@ -168,6 +168,8 @@ async fn measure(target: &OpenTarget, ctx: &Context, runbook: &Loaded) -> contex
             manifest: copied.manifest,
             copy: copied.copy,
             convert: copied.convert,
+            staged: copied.staged,
+            ends_source_first: copied.ends_source_first,
             ..measured
         })
     });

@@ -64,6 +64,10 @@ pub trait Volumes: Send + Sync {
     /// Returns the contents of the member's volume.
     async fn volume(&self, member: &str) -> Result<Volume>;
 
+    /// True if reading the data of a stopped server first takes a start, such as that of a helper pod.
+    fn reads_through_server(&self) -> bool {
+        true
+    }
     /// Hashes the data directory, without copying it.
     ///
     /// The migration lock (`core/migration`) is left out, and so are files that no server wrote.

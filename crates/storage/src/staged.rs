@@ -123,15 +123,18 @@ impl StagedCopy {
             },
         )?;
         let (mut sorted, mut key) = (entries.sorted()?, String::new());
-        let mut values = DigestList::default();
+        let mut values = PrivateFile::create(&self.values)?;
+        let mut lines = DigestWriter::new(&mut values);
+        let failed = |error| file_error("write", &self.values)(error);
         write_draft(&self.draft, |add| {
             while let Some((digest, value)) = sorted.next(&mut key)? {
-                values.push(&key, digest)?;
+                lines.write_line(&key, digest).map_err(failed)?;
                 add(&key, value)?;
             }
             Ok(())
         })?;
-        values.save(&self.values)?;
+        lines.finish().map_err(failed)?;
+        values.publish()?;
         manifest.sort()?;
         manifest.save(&self.manifest).map(drop)
     }

@@ -12,9 +12,6 @@ use super::support::trial::{TrialData, raft_tls_of, run_trial_restore};
 use baoctl_checks::context::own_lock::find_own_lock;
 use baoctl_storage::SourceState;
 
-/// The part of a conversion that the lists of all entries take, as measured.
-const LISTS: f64 = 0.2;
-
 /// See [`super::ActionSpec::CopySealedData`].
 pub struct CopySealedData {
     /// Put the trial restore's `core/raft/tls` into the snapshot.
@@ -70,11 +67,10 @@ impl Action for CopySealedData {
     fn estimate(&self, estimate: &mut EstimateBuilder) {
         estimate.has_raft_tls = self.include_raft_tls;
         let timings = estimate.timings;
-        let copying = if timings.is_staged {
-            LISTS * timings.convert + timings.read_entry
-        } else {
-            timings.copy + timings.convert
-        };
+        let whole = timings.copy + timings.convert;
+        let copying = timings
+            .staged
+            .map_or(whole, |pass| pass + timings.read_entry);
         estimate.add(0.0, timings.manifest + copying);
     }
 

@@ -103,7 +103,9 @@ impl Action for ReplaceSource {
 
     fn estimate(&self, estimate: &mut EstimateBuilder) {
         let timings = estimate.timings;
-        estimate.add(timings.end + timings.start, timings.manifest);
+        let reads_again = timings.staged.is_none() || !timings.ends_source_first;
+        let reading = if reads_again { timings.manifest } else { 0.0 };
+        estimate.add(timings.end + timings.start, reading);
     }
 
     async fn apply(&self, ctx: &Context, armed: Armed) -> Result<Outcome> {

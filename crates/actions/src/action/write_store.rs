@@ -105,8 +105,8 @@ impl Action for WriteStore {
 
     fn estimate(&self, estimate: &mut EstimateBuilder) {
         let timings = estimate.timings;
-        if timings.is_staged {
-            return estimate.add(0.0, timings.convert / 2.0 + 2.0 * timings.read_entry);
+        if let Some(pass) = timings.staged {
+            return estimate.add(0.0, 2.0 * (pass + timings.read_entry));
         }
         let writing = timings.store.unwrap_or(timings.copy);
         estimate.add(0.0, timings.manifest.max(writing + timings.convert / 2.0));

@@ -36,9 +36,14 @@ pub struct Timings {
     /// Writing a Raft store and putting it in place, if that was tried.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub store: Option<f64>,
-    /// True if that store is written before the outage, which then moves only the changes.
+    /// Hashing the archive of the data, if the store is written before the outage.
+    ///
+    /// The outage then moves only the changes, and its passes over lists and store take about as long.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub staged: Option<f64>,
+    /// True if the source's process ends before the copy, so no second manifest follows its end.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_staged: bool,
+    pub ends_source_first: bool,
 }
 
 impl Timings {

@@ -54,6 +54,10 @@ impl Volumes for AnyMachine {
         Ok(volume)
     }
 
+    fn reads_through_server(&self) -> bool {
+        false
+    }
+
     async fn data_manifest(
         &self,
         member: &str,

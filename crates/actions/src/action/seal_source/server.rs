@@ -10,7 +10,7 @@ use crate::action::support::cluster::{
     await_status, clear_followers, clear_raft_files, outage_end_mark, unseal_node,
 };
 use crate::action::support::source::{is_data_as_copied, record_unseen_service};
-use crate::action::support::staged_copy::{settle_staged_copy, stages_store};
+use crate::action::support::staged_copy::{ends_source_first, settle_staged_copy, stages_store};
 use baoctl_core::model::SilentMeter;
 use baoctl_storage::SourceState;
 
@@ -240,7 +240,7 @@ async fn check_data_is_as_sealed(ctx: &Context, first: &str) -> Result<Option<u6
 /// A server that has answered the seal has ended all requests. One that is stopped writes nothing
 /// either, and its data is complete even if something unsealed it until then.
 async fn end_writes(ctx: &Context, first: &str, has_answered: bool, armed: &Armed) -> Result<()> {
-    if ctx.platform.stops_sealed_source() {
+    if ends_source_first(ctx) {
         Ok(ctx.platform.stop_server(first, armed).await?)
     } else if has_answered {
         Ok(())

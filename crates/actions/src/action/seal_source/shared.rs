@@ -8,7 +8,7 @@ use crate::action::support::entry_paths::VersionedSecrets;
 use crate::action::support::release::{check_automation_is_suspended, start_dependents};
 use crate::action::support::sealed_copy::copy_before_seal;
 use crate::action::support::source::find_source_obstacle;
-use crate::action::support::staged_copy::{stage_store, stages_store};
+use crate::action::support::staged_copy::{ends_source_first, stage_store, stages_store};
 use crate::action::support::trial::{TrialData, check_trial_age, raft_tls_of, test_seal};
 use baoctl_bao::Node;
 
@@ -28,13 +28,13 @@ const TEST_SEAL: &str =
 pub(super) async fn evidence(ctx: &Context, summary: String) -> Result<Evidence> {
     let instance = ctx.platform.instance(&ctx.first()?).await?;
     // Where the seal ends with a stop, a server that runs was started by others.
-    let instance = instance.filter(|_| !ctx.platform.stops_sealed_source());
+    let instance = instance.filter(|_| !ends_source_first(ctx));
     Ok(Evidence::new(summary).with(&SealedSource { instance }))
 }
 
 /// Adds the call that stops the source, on a platform that does so.
 pub(super) fn with_stop(ctx: &Context, mut calls: Vec<String>) -> Result<Vec<String>> {
-    if ctx.platform.stops_sealed_source() {
+    if ends_source_first(ctx) {
         let first = ctx.first()?;
         calls.push(format!("{first}: stop, so that nothing unseals it"));
     }

@@ -2,7 +2,7 @@
 
 use super::run_files::{convert_options, count_source, open_run_file};
 use super::source::read_manifest;
-use super::staged_copy::stages_store;
+use super::staged_copy::{ends_source_first, stages_store};
 use super::stopwatch::Stopwatch;
 use crate::action::prelude::*;
 use baoctl_core::files::hash_file;
@@ -21,10 +21,8 @@ pub async fn copy_live_data(ctx: &Context, name: &str, write_values: bool) -> Re
         // It makes the copy that the archive reads.
         read_manifest(ctx, SourceState::Live).await?;
     }
-    let mut timings = Timings {
-        is_staged: stages_store(ctx),
-        ..Timings::default()
-    };
+    let (mut timings, is_staged) = (Timings::default(), stages_store(ctx));
+    timings.ends_source_first = ends_source_first(ctx);
     let mut watch = Stopwatch::start();
     platform.read_entry(&first, own_lock::KEY).await?;
     timings.read_entry = watch.lap();
@@ -35,11 +33,13 @@ pub async fn copy_live_data(ctx: &Context, name: &str, write_values: bool) -> Re
     watch.lap();
     read_manifest(ctx, SourceState::Live).await?;
     timings.manifest = watch.lap();
-    let meter = count_source(ctx);
-    let copied = platform.copy_data(&first, SourceState::Live, Some(&tar), &again, &*meter);
-    copied.await?;
-    timings.copy = (watch.lap() - timings.manifest).max(0.0);
-    let _ = std::fs::remove_file(&again);
+    if !is_staged {
+        let meter = count_source(ctx);
+        let copied = platform.copy_data(&first, SourceState::Live, Some(&tar), &again, &*meter);
+        copied.await?;
+        timings.copy = (watch.lap() - timings.manifest).max(0.0);
+        let _ = std::fs::remove_file(&again);
+    }
     let (mut options, meter) = (convert_options(ctx, SourceState::Live), count_source(ctx));
     options.write_values = write_values;
     blocking(move || -> Result<Backup> {
@@ -50,9 +50,14 @@ pub async fn copy_live_data(ctx: &Context, name: &str, write_values: bool) -> Re
         let converted = baoctl_storage::convert_data(data, &snapshot, &options, meter.as_ref())?;
         timings.convert = watch.lap();
         timings.entries = converted.entries;
+        let sha256 = hash_file(&tar)?;
+        if is_staged {
+            // Only a rollback then copies all data, which is about as much work as a conversion.
+            (timings.staged, timings.copy) = (Some(watch.lap()), timings.convert);
+        }
         Ok(Backup {
             timings,
-            sha256: hash_file(&tar)?,
+            sha256,
             bytes: tar.metadata().map_or(0, |meta| meta.len()),
             archive: tar,
             entries: converted.entries,

@@ -23,6 +23,11 @@ pub fn stages_store(ctx: &Context) -> bool {
             .is_ok_and(|it| it == StorageKind::File.name())
 }
 
+/// True if the source's process ends before its data is copied, so that one read in the outage will do.
+pub fn ends_source_first(ctx: &Context) -> bool {
+    ctx.platform.stops_sealed_source() || stages_store(ctx) && !ctx.platform.reads_through_server()
+}
+
 /// Writes the draft of the store from the archive of the live data, and puts it on the volume.
 pub async fn stage_store(ctx: &Context, armed: &Armed) -> Result<()> {
     let staged = SealedCopyFiles::of(ctx).staged;
