@@ -7,7 +7,7 @@ use baoctl_engine::RollbackOptions;
 use baoctl_storage::staged::STAGED_FILES;
 
 use crate::rollback::is_rolled_back;
-use crate::scenario::{ONE, Scenario, run_to_end};
+use crate::scenario::{ONE, Scenario};
 use crate::scripted::data_dir::{self, MOUNTED};
 use crate::scripted::{Fault, Faults, Lab, ProcessEnd, in_virtual_time};
 
@@ -97,20 +97,22 @@ fn last_changes_reach_the_store_also_if_a_staged_file_is_lost() {
 }
 
 #[test]
-fn draft_with_another_value_is_named_before_any_server_gets_it() {
+fn draft_with_another_value_is_named_and_no_server_gets_it() {
     after_kill("started: write-store", async |lab| {
         let (path, key) = (lab.path("run/staged.db"), b"sys/policy/default");
         let mut draft = fs::read(&path).unwrap();
         let at = draft.windows(key.len()).position(|it| it == key).unwrap();
         draft[at + key.len()] ^= 1;
         fs::write(path, draft).unwrap();
-        let output = lab.process(&Arc::new(Faults::none())).await.message();
+        let faults = Arc::new(Faults::none());
+        assert!(lab.process(&faults).await.is_finished());
+        // The lab compares each value of each member.
+        lab.check();
+        let events = lab.events().join("\n");
         assert!(
-            output.contains("sys/policy/default has another value"),
-            "{output}"
+            events.contains("sys/policy/default has another value"),
+            "{events}"
         );
-        assert!(lab.world().member("openbao-0").raft.is_none());
-        run_to_end(&lab, 1).await.unwrap();
         expect_archived(&lab);
     });
 }

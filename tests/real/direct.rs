@@ -286,8 +286,8 @@ fn each_pass_over_the_data_has_a_total() {
     for action in [
         "back-up",
         "trial-restore",
+        "seal-source",
         "copy-sealed-data",
-        "write-store",
     ] {
         let is_count = |it: &&Value| it["event"] == "progress" && it["action"] == action;
         let first = events.iter().find(is_count).unwrap();

@@ -101,17 +101,23 @@ fn new_migration_archives_the_journal_of_the_previous_run() {
 }
 
 #[test]
-fn damaged_snapshot_is_converted_again_from_the_data_directory() {
-    let target = TestTarget::until("apply", &[]);
-    let archive = target.work().join("run/final.snap");
-    let mut bytes = std::fs::read(&archive).unwrap();
-    let middle = bytes.len() / 2;
-    bytes[middle] ^= 1;
-    std::fs::write(&archive, bytes).unwrap();
-    baoctl(&["snapshot", "verify", archive.to_str().unwrap()])
-        .expect_code(1)
-        .expect_words(&["the snapshot is damaged"]);
-    assert_whole(&target.finish());
+fn damaged_snapshot_is_converted_again() {
+    let by_restore = ["--runbook", "migrate-by-restore"];
+    for (route, file) in [
+        (&[][..], "run/changes.snap"),
+        (&by_restore, "run/final.snap"),
+    ] {
+        let target = TestTarget::until("apply", route);
+        let archive = target.work().join(file);
+        let mut bytes = std::fs::read(&archive).unwrap();
+        let middle = bytes.len() / 2;
+        bytes[middle] ^= 1;
+        std::fs::write(&archive, bytes).unwrap();
+        baoctl(&["snapshot", "verify", archive.to_str().unwrap()])
+            .expect_code(1)
+            .expect_words(&["the snapshot is damaged"]);
+        assert_whole(&target.finish());
+    }
 }
 
 /// Runs a script in its own mount namespace, which removes its mounts at the end.
@@ -338,6 +344,8 @@ fn second_process_is_refused_and_names_the_running_one() {
     let target = TestTarget::new();
     let mut first = target.start(&["rehearse", "--entries", "100"]);
     first.until_step("record-keys");
+    // It would end before the last of these commands.
+    first.signal(libc::SIGSTOP);
     let words = ["baoctl status"];
     target.run(&RESUME).expect_code(6).expect_words(&words);
     target.run(&MIGRATE).expect_code(6).expect_words(&words);
@@ -358,6 +366,7 @@ fn second_process_is_refused_and_names_the_running_one() {
         .expect_code(6)
         .expect_words(&["with another journal"]);
     first.signal(2);
+    first.signal(libc::SIGCONT);
     assert_eq!(first.end(), 130);
     let status = target.run(&["status"]);
     assert!(!status.out.contains("locked by"), "{}", status.out);

@@ -86,9 +86,11 @@ impl StagedCopy {
         }
     }
 
-    /// True if a whole draft waits to be finished.
+    /// True if a whole draft waits to be finished, beside the archive that it was made of.
     pub fn has_draft(&self) -> bool {
-        self.manifest.is_file() && self.draft.is_file()
+        [&self.manifest, &self.draft, &self.archive]
+            .iter()
+            .all(|it| it.is_file())
     }
 
     /// True if the two archives are there, which together have all sealed data.

@@ -47,10 +47,21 @@ async fn has_taken_store(ctx: &Context) -> Result<bool> {
 }
 
 /// Writes the store on this machine: from its draft, or else from the whole sealed copy.
-async fn write_and_compare(ctx: &Context, first: &str, has_draft: bool) -> Result<ExactCopy> {
-    if !has_draft {
-        ensure_sealed_copy(ctx).await?;
+async fn write_store(ctx: &Context, first: &str, has_draft: bool) -> Result<ExactCopy> {
+    if has_draft {
+        match write_and_compare(ctx, first, true).await {
+            Err(error) if !error.is_transient() => {
+                let why = "writing the whole store, in place of the one that was written ahead";
+                ctx.note(Level::Warn, format!("{why}: {error}"));
+            }
+            written => return written,
+        }
     }
+    ensure_sealed_copy(ctx).await?;
+    write_and_compare(ctx, first, false).await
+}
+
+async fn write_and_compare(ctx: &Context, first: &str, has_draft: bool) -> Result<ExactCopy> {
     let voter = ctx.platform.identify_voter(first).await?;
     let tables = StoredCopy::Snapshot(SealedCopyFiles::of(ctx).locate_keys());
     let edits = split_mount_tables(ctx, tables).await?;
@@ -118,7 +129,7 @@ impl Action for WriteStore {
         check_store_has_not_served(ctx).await?;
         stop_if_empty(ctx, &first, &armed).await?;
         let has_draft = ctx.fact::<SealedCopy>()?.sha256.is_none()
-            && SealedCopyFiles::of(ctx).can_finish_store();
+            && SealedCopyFiles::of(ctx).staged.has_draft();
         let check = async {
             if ctx.origin().is_apart() {
                 // `stop-source` reads the data of another release again.
@@ -130,7 +141,7 @@ impl Action for WriteStore {
                 check_source_is_unchanged(ctx).await
             }
         };
-        let write = write_and_compare(ctx, &first, has_draft);
+        let write = write_store(ctx, &first, has_draft);
         // Both only read the volume, and clients wait.
         let (unchanged, exact) = tokio::join!(check, write);
         let exact = unchanged.and(exact)?;

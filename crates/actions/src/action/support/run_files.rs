@@ -65,12 +65,6 @@ impl SealedCopyFiles {
         (is_staged || self.snapshot.is_file()) && all.all(|path| path.is_file())
     }
 
-    /// True if the draft of the store is there, with all that finishes it.
-    pub fn can_finish_store(&self) -> bool {
-        let needed = [&self.staged.changed_entries, &self.values, &self.manifest];
-        self.staged.has_draft() && needed.iter().all(|path| path.is_file())
-    }
-
     /// Returns a snapshot that has at least the keys and tables of the sealed data.
     pub fn locate_keys(self) -> PathBuf {
         if self.snapshot.is_file() {
