@@ -160,7 +160,10 @@ pub(super) fn find_commit(state: &State) -> Option<&str> {
 
 /// Returns the task of a run whose source took writes that the new cluster lacks.
 pub(super) fn find_missed_writes(state: &State) -> Option<Remark> {
-    let mut summaries = state.results_of("replace-source").map(|it| &it.summary);
+    let readers = ["replace-source", "archive-sealed-data"].into_iter();
+    let mut summaries = readers
+        .flat_map(|it| state.results_of(it))
+        .map(|it| &it.summary);
     summaries.find(|it| it.is_task()).cloned()
 }
 

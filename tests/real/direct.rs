@@ -185,6 +185,22 @@ fn raft_log_of_an_earlier_attempt_does_not_change_the_written_store() {
     );
 }
 
+/// The source has ended before the copy, so only the step `verify` reads its data again.
+#[test]
+fn file_that_reaches_the_old_data_after_its_only_read_in_the_outage_fails_the_run() {
+    let target = TestTarget::with_source(&["--entries=50"]);
+    target
+        .run(&[&MIGRATE[..], &SINGLE, &["--until=init"]].concat())
+        .expect_code(0);
+    let late = target.work().join("nodes/openbao-0/data/sys/_late");
+    fs::write(late, encode(b"late")).unwrap();
+    let resumed = target.run(&crate::target::RESUME);
+    resumed
+        .expect_code(1)
+        .expect_words(&["the new cluster lacks"]);
+    assert!(target.work().join("run/final.tar").is_file());
+}
+
 /// The journal loses the result of the action, as after a kill, and the server serves for a while.
 #[test]
 fn store_that_served_while_the_run_was_dead_is_not_replaced() {

@@ -10,7 +10,9 @@ use crate::action::support::cluster::{
     await_status, clear_followers, clear_raft_files, outage_end_mark, unseal_node,
 };
 use crate::action::support::source::{is_data_as_copied, record_unseen_service};
-use crate::action::support::staged_copy::{ends_source_first, settle_staged_copy, stages_store};
+use crate::action::support::staged_copy::{
+    ends_source_first, name_sealed_archive, settle_staged_copy, stages_store,
+};
 use baoctl_core::model::SilentMeter;
 use baoctl_storage::SourceState;
 
@@ -222,15 +224,12 @@ async fn check_data_is_as_sealed(ctx: &Context, first: &str) -> Result<Option<u6
             return Ok(None);
         }
     };
-    if !is_unchanged {
-        settle_staged_copy(ctx).await?;
-    }
     ensure!(
         is_unchanged,
         "the data directory of {first} changed after the seal, and no server runs on it. The \
          sealed data is in {}. If a server made the changes, start {first} on the data directory \
          and roll back again: baoctl then keeps them",
-        ctx.file("final.tar").display()
+        name_sealed_archive(ctx).await
     );
     Ok(Some(copied.entries))
 }

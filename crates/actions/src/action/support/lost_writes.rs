@@ -13,7 +13,7 @@ use super::run_files::{GIVEN_SNAPSHOT, SealedCopyFiles};
 use super::sealed_copy::{can_old_keys_open, describe_snapshot, ensure_sealed_copy};
 use super::source::is_data_as_copied;
 use super::source_cluster::check_stores_exist;
-use super::staged_copy::settle_staged_copy;
+use super::staged_copy::name_sealed_archive;
 use super::trial::{TrialData, raft_tls_of, test_seal};
 use super::{overwritten, return_point};
 use crate::action::prelude::*;
@@ -225,13 +225,12 @@ pub async fn check_source_is_intact(ctx: &Context) -> Result<()> {
         // One that has run since has newer data, too.
         check_stores_exist(ctx).await?;
     } else {
-        settle_staged_copy(ctx).await?;
         ensure!(
             is_data_as_copied(ctx).await?,
             "the data of {} changed after the seal: there is no old data to return to. The sealed data is \
              in {}",
             ctx.of_source().first()?,
-            SealedCopyFiles::of(ctx).archive.display()
+            name_sealed_archive(ctx).await
         );
     }
     ensure_sealed_copy(ctx).await?;

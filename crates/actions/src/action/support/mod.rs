@@ -49,7 +49,7 @@ pub(super) mod sops;
 pub(super) mod source;
 pub(super) mod source_cluster;
 pub(super) mod staged_copy;
-pub mod stopwatch;
+pub(super) mod stopwatch;
 pub(super) mod target_trial;
 pub(super) mod trial;
 pub(super) mod voters;

@@ -112,3 +112,17 @@ pub async fn settle_staged_copy(ctx: &Context) -> Result<()> {
     }
     Ok(SealedCopyFiles::of(ctx).staged.remove()?)
 }
+
+/// Says which files have the sealed data, after it has tried to make one archive of them.
+pub async fn name_sealed_archive(ctx: &Context) -> String {
+    let files = SealedCopyFiles::of(ctx);
+    if settle_staged_copy(ctx).await.is_ok() {
+        return files.archive.display().to_string();
+    }
+    let (earlier, changes) = (files.staged.archive, files.staged.changes);
+    format!(
+        "{}, with its last changes in {}",
+        earlier.display(),
+        changes.display()
+    )
+}
