@@ -13,6 +13,7 @@ use tempfile::TempDir;
 use super::access::FUNCTIONS;
 use super::archive::{ARCHIVE, ARCHIVE_FILES, reports_only_changes};
 use super::tar_stream::TarMonitor;
+use super::written_store::{PLACE, REPLACE_HEAD, STAGE};
 use super::*;
 use crate::api::exec::{OutputTail, command};
 use baoctl_core::model::SilentMeter;
@@ -327,6 +328,29 @@ fn changed_files_are_archived_in_batches_by_each_tar() {
         baoctl_storage::data_dir::merge_archives(&base, &news, &wanted, &merged).unwrap();
         let stale = baoctl_storage::data_dir::find_stale_files(&merged, &wanted);
         assert_eq!(stale.unwrap(), (Vec::new(), 0));
+    }
+}
+
+/// A failure would not show in a run, which then sends the whole store while clients wait.
+#[test]
+fn draft_becomes_the_store_only_with_the_right_head_and_end() {
+    let sum = hex::encode(Sha256::digest("HEAD leaves end"));
+    for programs in programs() {
+        for (head, is_placed) in [("HEAD", true), ("OOPS", false)] {
+            let data = tempfile::tempdir().unwrap();
+            let run = |script, args: &[&str], input: &str| {
+                let args = [&[text(data.path())], args].concat();
+                programs.run(script, &args, input.as_bytes()).0.code
+            };
+            assert_eq!(run(STAGE, &["0", "11"], "none leaves"), 0);
+            assert_eq!(run(REPLACE_HEAD, &["4"], head), 0);
+            assert_eq!(
+                run(PLACE, &["run", &sum, "11", "4"], " end") == 0,
+                is_placed
+            );
+            let store = fs::read_to_string(data.path().join("vault.db")).ok();
+            assert_eq!(store.as_deref(), is_placed.then_some("HEAD leaves end"));
+        }
     }
 }
 

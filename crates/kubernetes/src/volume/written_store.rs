@@ -14,7 +14,7 @@ use baoctl_storage::STORE_HEAD;
 
 const APPEND: &str = include_str!("scripts/append_store.sh");
 /// Appends the last part, whose offset and length are $4 and $5, and puts the store in place.
-const PLACE: &str = concat!(
+pub(super) const PLACE: &str = concat!(
     "set -e\n(\nset -- \"$1\" \"$4\" \"$5\"\n",
     include_str!("scripts/append_store.sh"),
     ")\n",
@@ -26,11 +26,11 @@ const PLACE: &str = concat!(
     include_str!("scripts/move_store_in.sh")
 );
 /// Appends the last part of a draft. The disk then has it before the outage.
-const STAGE: &str = concat!(
+pub(super) const STAGE: &str = concat!(
     include_str!("scripts/append_store.sh"),
     "synced .baoctl-migrate/vault.db\n"
 );
-const REPLACE_HEAD: &str = include_str!("scripts/replace_head.sh");
+pub(super) const REPLACE_HEAD: &str = include_str!("scripts/replace_head.sh");
 /// Bytes for one call, which has a minute.
 const CHUNK: u64 = 8 << 20;
 
