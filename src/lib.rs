@@ -19,3 +19,7 @@ pub mod ui;
 
 /// The version of this program with its commit, if it was built in a checkout: `0.2.0+1a2b3c4d`.
 const VERSION: &str = env!("BAOCTL_VERSION");
+
+/// glibc's allocator keeps the freed buffers of each thread, which doubles the memory of a long run.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
